@@ -53,4 +53,9 @@ export class BoundedCache<Value, Key extends string = string> {
     }
     this.#recent.set(key, value);
   }
+
+  clear(): void {
+    this.#recent = new Map();
+    this.#older = new Map();
+  }
 }

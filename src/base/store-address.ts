@@ -86,6 +86,15 @@ function partsOf(text: string): (PostgresAddress & { query: Record<string, strin
   }
 }
 
+/** Whether two stores are PostgreSQL URLs that differ at most in their passwords. */
+export function isSameLogin(one: string, other: string): boolean {
+  const [first, second] = [one, other].map((store) => {
+    const address = isPostgresUrl(store) ? parsePostgresUrl(store) : '';
+    return typeof address === 'string' ? undefined : JSON.stringify({ ...address, password: '' });
+  });
+  return first !== undefined && first === second;
+}
+
 /** Names a store for operators, without the user, the password or the parameters of a URL. */
 export function describeStore(store: string): string {
   if (store === memoryStore) return store;

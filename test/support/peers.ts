@@ -79,15 +79,21 @@ export async function startPeerProcess(
 
 const files = new Map<number, { file: string; complete: object }>();
 
-/** Replaces sections in the file with which a peer started, reloads it, and returns the peer's report. */
-export async function reloadPeerProcess(
-  { pid, admin }: PeerProcess,
-  sections: object,
-): Promise<{ changed: string[]; needsRestart: string[] }> {
+/** Replaces sections in the file with which a peer started, and returns the file's path. */
+export async function editPeerFile({ pid }: PeerProcess, sections: object): Promise<string> {
   const { file, complete } = files.get(pid)!;
   await writeFile(file, stringify({ ...complete, ...sections }));
+  return file;
+}
+
+/** Replaces sections in the file with which a peer started, reloads it, and returns the peer's report. */
+export async function reloadPeerProcess(
+  peer: PeerProcess,
+  sections: object,
+): Promise<{ changed: string[]; needsRestart: string[] }> {
+  await editPeerFile(peer, sections);
   const headers = { 'content-type': 'application/json' };
-  const response = await fetchAdmin(`http://${admin}/reload`, {
+  const response = await fetchAdmin(`http://${peer.admin}/reload`, {
     method: 'POST',
     headers,
     body: '{}',

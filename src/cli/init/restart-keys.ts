@@ -4,7 +4,7 @@ import {
   copyListenerKeys,
   hasSipServers,
   differentKeys,
-  isReloadable,
+  isLiveChange,
   poolHealth,
 } from '../../host/config/index.ts';
 import { type NewFile, readText } from './files.ts';
@@ -26,7 +26,8 @@ export function restartKeys(host: Host, output: string, files: readonly NewFile[
   const reloaded = { ...running, pools: next.pools ?? {} };
   copyListenerKeys(next, reloaded);
   const keys = differentKeys(reloaded, next).filter(
-    (key) => !isReloadable(key) || (key === 'instances.list' && !hasSipServers(running)),
+    (key) =>
+      !isLiveChange(key, running, next) || (key === 'instances.list' && !hasSipServers(running)),
   );
   keys.push(...changedOwnHealth(poolHealth(running, running.pool), reloaded));
   // A new group, such as application.http, would otherwise be listed with each of its default values.

@@ -4,6 +4,7 @@ import { setTimeout as passed } from 'node:timers/promises';
 import type { Logger } from 'pino';
 import { Counters } from '../../base/counters.ts';
 import type { Notice } from '../../observability/status/notice.ts';
+import { nextTokenReader } from '../../host/config/next-token.ts';
 import { cliLimits } from '../limits.ts';
 import { processConfig, type Config } from '../../host/config/index.ts';
 import type { PeerAddresses, PeerOutputs, ReadConfig, RunningPeer } from '../../host/peer/peer.ts';
@@ -259,6 +260,7 @@ async function runOne(
       development: local,
       tokenFolder: whole.dataDir ?? data.defaultFolder,
       isAlone: isMeantToBeAlone(whole),
+      nextToken: typeof source === 'string' ? nextTokenReader(source) : undefined,
     });
     if (peer === undefined) {
       log.info({ reason: await stopRequest }, 'stopped before it was ready');

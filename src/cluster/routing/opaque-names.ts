@@ -32,6 +32,12 @@ export class OpaqueNames {
     this.#isPrivate = isPrivate;
   }
 
+  /** Must be called when the sealer has new secrets. */
+  forget(): void {
+    this.#texts.clear();
+    this.#names.clear();
+  }
+
   /** Returns the text to write into a stamp, which is the name itself unless the name is private. */
   conceal(name: string): string {
     if (!this.#isPrivate(name)) return name;

@@ -24,10 +24,14 @@ interface SealKey {
  * (RFC 5297), a MAC of the text is both the tag and the nonce of AES-CTR, so all peers write equal retransmissions.
  */
 export class Sealer {
-  readonly #keys: readonly SealKey[];
+  #keys: readonly SealKey[] = [];
 
   /** @param secrets those of `stamps.keys`; the first one seals, and all of them open */
   constructor(secrets: readonly Uint8Array[]) {
+    this.setSecrets(secrets);
+  }
+
+  setSecrets(secrets: readonly Uint8Array[]): void {
     this.#keys = secrets.map((secret) => ({
       tag: createSecretKey(macOf(secret, 'seal tag')),
       cipher: createSecretKey(macOf(secret, 'seal cipher')),

@@ -134,10 +134,9 @@ interface SignedDialog {
 
 /** Signs and verifies stamps. A stamp comes back with every message of its session, so recent results are cached. */
 export class Stamper {
-  readonly sealer: Sealer;
+  readonly sealer: Sealer = new Sealer([]);
   readonly opaqueNames: OpaqueNames;
-  readonly #keys: readonly MacKey[];
-  readonly #signer: MacKey;
+  #keys: readonly MacKey[] = [];
   readonly #calls = new BoundedCache<SignedCall>(stampLimits.callsRemembered);
   readonly #others = new BoundedCache<Signed>(stampLimits.signaturesRemembered);
   /**
@@ -151,12 +150,24 @@ export class Stamper {
    * @param isNamePrivate whether the name of an instance must be opaque in the stamps that are written now
    */
   constructor(keys: readonly StampKey[], isNamePrivate: (name: string) => boolean = () => false) {
-    this.#keys = keys.map((key) => new MacKey(key));
-    const [signer] = this.#keys;
-    if (signer === undefined) throw new Error('Stamper needs at least one key');
-    this.#signer = signer;
-    this.sealer = new Sealer(keys.map(({ secret }) => secret));
     this.opaqueNames = new OpaqueNames(this.sealer, isNamePrivate);
+    this.setKeys(keys);
+  }
+
+  /** Replaces the keys. The caches are emptied, because they would go on accepting the signatures of a removed key. */
+  setKeys(keys: readonly StampKey[]): void {
+    if (keys.length === 0) throw new Error('Stamper needs at least one key');
+    this.#keys = keys.map((key) => new MacKey(key));
+    this.sealer.setSecrets(keys.map(({ secret }) => secret));
+    this.opaqueNames.forget();
+    this.#calls.clear();
+    this.#others.clear();
+    this.#lastCallId = '';
+    this.#lastCall = undefined;
+  }
+
+  get #signer(): MacKey {
+    return this.#keys[0]!;
   }
 
   /** Returns a stamp as it is signed and written. */
@@ -185,7 +196,7 @@ export class Stamper {
   /** Signs a dialog's stamp for Record-Route, and returns `<keyId>.<mac>`. */
   signDialog(stamp: Stamp, callId: string): string {
     const known = this.#known(callId)?.dialog;
-    if (known !== undefined && isOf(known, stamp) && this.#isSigners(known.signature)) {
+    if (known !== undefined && isOf(known, stamp) && this.isSigners(known.signature)) {
       return known.signature;
     }
     const signature = this.#signer.sign(signedText('dialog', stampText(stamp), callId));
@@ -208,7 +219,7 @@ export class Stamper {
   /** Signs the stamp and the return path of our Via, and returns `<keyId>.<mac>`. */
   signVia(stamp: Stamp, origin: ViaOrigin, callId: string): string {
     const known = this.#known(callId)?.via;
-    if (known !== undefined && isVia(known, stamp, origin) && this.#isSigners(known.signature)) {
+    if (known !== undefined && isVia(known, stamp, origin) && this.isSigners(known.signature)) {
       return known.signature;
     }
     const signature = this.#signer.sign(signedText('via', viaText(stamp, origin), callId));
@@ -277,7 +288,7 @@ export class Stamper {
     // A nonce comes back about once, so caching it would only displace the signatures that recur.
     if (kind === 'nonce') return this.#signer.sign(signedText(kind, value, ''));
     const known = this.#others.get(value);
-    if (known?.kind === kind && this.#isSigners(known.signature)) return known.signature;
+    if (known?.kind === kind && this.isSigners(known.signature)) return known.signature;
     const signature = this.#signer.sign(signedText(kind, value, ''));
     this.#others.set(value, { kind, value: own(value), signature });
     return signature;
@@ -304,11 +315,8 @@ export class Stamper {
     return this.#checkBrief(signedText(kind, value, ''), signature) !== undefined;
   }
 
-  /**
-   * Whether a cached signature was made with the current signing key, and not with another configured key that only
-   * verifies.
-   */
-  #isSigners(signature: string): boolean {
+  /** Whether a valid signature was made with the current signing key, and not with a key that only verifies. */
+  isSigners(signature: string): boolean {
     return signature.startsWith(this.#signer.prefix);
   }
 
@@ -333,6 +341,11 @@ export class Stamper {
     }
     return undefined;
   }
+}
+
+/** Returns the hash by which peers name a key to each other; see {@link Stamper.signerDigest}. */
+export function stampKeyDigest(key: StampKey): string {
+  return keyDigest(new MacKey(key));
 }
 
 /**

@@ -13,8 +13,11 @@ export interface Rejection {
 /** The error for a request that tries to change state with the read-only token. */
 export const readOnlyError = 'this token is read-only; use admin.token to make changes';
 
-/** What a request needs: a `public` one shows no users' data, a `read` one changes nothing, and `change` allows all. */
-export type Right = 'public' | 'read' | 'change';
+/**
+ * What a request needs: a `public` one shows no users' data, a `read` one changes nothing, and `change` allows all.
+ * `reload` is like `change`, but the token in the configuration file has it before that token is in force.
+ */
+export type Right = 'public' | 'read' | 'reload' | 'change';
 
 /**
  * Authorises requests to the admin server. If the token is generated, a public request needs none, but its Host header
@@ -24,9 +27,18 @@ export type Right = 'public' | 'read' | 'change';
 export class Access {
   readonly #config: AdminConfig;
   readonly #generated: GeneratedToken | undefined;
+  readonly #nextToken: () => string | undefined;
 
-  /** @param generated the token that applies if the configuration has none */
-  constructor(config: AdminConfig, generated: GeneratedToken | undefined) {
+  /**
+   * @param generated the token that applies if the configuration has none
+   * @param nextToken returns the token that a reload would apply
+   */
+  constructor(
+    config: AdminConfig,
+    generated: GeneratedToken | undefined,
+    nextToken: () => string | undefined,
+  ) {
+    this.#nextToken = nextToken;
     this.#config = config;
     this.#generated = generated;
   }
@@ -49,11 +61,14 @@ export class Access {
       return { status: 403, message: 'cross-origin requests are not allowed' };
     const presented = tokenOf(authorization ?? '');
     if (isSame(presented, this.#generated?.text ?? this.#config.token)) return undefined;
+    if (right === 'reload' && presented !== undefined && isSame(presented, this.#nextToken()))
+      return undefined;
     if (this.#generated !== undefined) return this.#checkGuest(host, right, this.#generated);
     if (presented === undefined) return { status: 401, message: 'a bearer token is required' };
     if (!isSame(presented, this.#config.readToken))
       return { status: 401, message: 'the bearer token is not valid' };
-    return right === 'change' ? { status: 403, message: readOnlyError } : undefined;
+    const isReading = right === 'public' || right === 'read';
+    return isReading ? undefined : { status: 403, message: readOnlyError };
   }
 
   #checkGuest(

@@ -39,13 +39,18 @@ const { createServer } = process.getBuiltinModule('node:http');
 /** A change of the peer's own status, named like its route. */
 type LifeStep = 'drain' | 'undrain' | 'handover';
 
+class TokenReplaced extends Error implements Rejection {
+  readonly status = 401;
+  override readonly message = 'the bearer token is no longer valid';
+}
+
 /** Serves the built-in routes, the dashboard and the routes of `source`. */
 export class AdminServer {
-  readonly #config: AdminConfig;
+  #config: AdminConfig;
   readonly #source: AdminSource;
   readonly #audit: AuditLog;
-  readonly #access: Access;
-  readonly #generated: GeneratedToken | undefined;
+  readonly #ownToken: GeneratedToken;
+  #opened: Promise<void> | undefined;
   readonly #routes: readonly Route[];
   #metrics: Promise<Metrics> | undefined;
   #server: Server | undefined;
@@ -60,8 +65,7 @@ export class AdminServer {
     this.#config = config;
     this.#source = source;
     this.#audit = audit;
-    this.#generated = config.token === undefined ? generated : undefined;
-    this.#access = new Access(config, this.#generated);
+    this.#ownToken = generated;
     this.#routes = [
       { method: 'GET', path: '/livez', isOpen: true, serve: () => json(200, { live: true }) },
       {
@@ -88,9 +92,23 @@ export class AdminServer {
     ];
   }
 
+  get #generated(): GeneratedToken | undefined {
+    return this.#config.token === undefined ? this.#ownToken : undefined;
+  }
+
+  get #access(): Access {
+    return new Access(this.#config, this.#generated, () => this.#source.nextToken?.());
+  }
+
+  /** Applies the tokens of a reloaded configuration at once, and resolves when a generated token has its file. */
+  async setTokens(config: AdminConfig): Promise<void> {
+    this.#config = config;
+    await (this.#opened ??= this.#generated?.open());
+  }
+
   /** Starts listening and returns `host:port`. Rejects with the system error if the address cannot be bound. */
   async start(): Promise<string> {
-    await this.#generated?.open();
+    await this.setTokens(this.#config);
     const server = createServer(
       {
         maxHeaderSize: adminLimits.headerBytesMax,
@@ -121,7 +139,7 @@ export class AdminServer {
     const closed = server && once(server, 'close');
     server?.close();
     server?.closeAllConnections();
-    await Promise.all([closed, this.#generated?.close()]);
+    await Promise.all([closed, this.#ownToken.close()]);
   }
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -149,6 +167,7 @@ export class AdminServer {
   }
 
   #failed(request: IncomingMessage, error: unknown): Answer {
+    if (error instanceof TokenReplaced) return this.#rejected(request, error);
     if (error instanceof BodyTooLarge) {
       this.#source.counters.count('admin_requests', 'refused_413');
       return { ...json(413, { error: error.message }), headers: { connection: 'close' } };
@@ -207,11 +226,19 @@ export class AdminServer {
     const mayChange = this.#access.check(request, 'change') === undefined;
     const tokenFile = mayChange ? undefined : this.#generated?.file;
     const parsed = adminRequest(request, page.path, { maySeeAll, mayChange, tokenFile });
-    const answer = await page.serve(parsed);
+    const formerToken = this.#config.token;
+    // A client can hold back its body until a reload has replaced its token.
+    const body: AdminRequest['body'] = async (bytesMax) => {
+      const text = await parsed.body(bytesMax);
+      if (this.#access.check(request, mayChange ? 'change' : 'read') !== undefined)
+        throw new TokenReplaced();
+      return text;
+    };
+    const answer = await page.serve({ ...parsed, body });
     const { others = [] } = this.#source;
     const isDone = page.isForEach !== true || answer.status >= 300;
     if (isDone || others.length === 0 || !isFromClient(request)) return answer;
-    const { token } = this.#config;
+    const token = this.#config.token ?? formerToken;
     const failures = await forwardToWorkers(others, page, token, await parsed.body());
     if (failures.length === 0) return answer;
     const error = `applied in this worker process, but failed in ${failures.join(', ')}`;
@@ -223,12 +250,13 @@ export class AdminServer {
    * Builds the response to the readiness probe. Only authorised clients also get the peer's warnings, because warnings
    * contain addresses and file names.
    */
-  async #readiness({ maySeeAll, query }: AdminRequest): Promise<Answer> {
+  async #readiness({ maySeeAll, query, by }: AdminRequest): Promise<Answer> {
     const status = this.#source.status();
     const isForFloating = query.get('for') === 'floating';
     if (isForFloating) this.#source.floatingChecked?.();
     const reasons = isForFloating ? floatingUnreadyReasons(status) : unreadyReasons(status);
     const isReady = reasons.length === 0;
+    this.#source.readinessChecked?.(by, isReady);
     const warnings = maySeeAll ? { warnings: await this.#warnings() } : {};
     return json(isReady ? 200 : 503, { ready: isReady, reasons, ...warnings });
   }
@@ -301,6 +329,7 @@ function challengeTo({ headers: { accept = '' } }: IncomingMessage): string {
 }
 
 function rightFor({ method, url = '' }: IncomingMessage, pages: readonly Route[]): Right {
+  if (method === 'POST' && url === '/reload') return 'reload';
   if (method !== 'GET' && method !== 'HEAD')
     return pages.some((page) => page.method === method && isForReaders(page)) ? 'read' : 'change';
   // Only the dashboard's overview is public, so a browser asks for the token when it opens another tab.

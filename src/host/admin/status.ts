@@ -50,6 +50,10 @@ export interface AdminSource {
   measureLinks?(): void;
   /** Records that keepalived has checked this peer. */
   floatingChecked?(): void;
+  /** Records the result of a client's readiness check. */
+  readinessChecked?(client: string, isReady: boolean): void;
+  /** Returns the `admin.token` that a reload would apply. */
+  nextToken?(): string | undefined;
   /** Starts draining this peer. Repeated calls have no effect. */
   drain(): void;
   /** Cancels a drain, so that the peer accepts new sessions again, unless it is shutting down. */

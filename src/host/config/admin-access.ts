@@ -28,16 +28,24 @@ export type AdminAccess =
     }
   | { readonly ok: false; readonly problem: Problem };
 
-export function loadAdminAccess(path: string, world: ConfigWorld = machine): AdminAccess {
+export function loadAdminAccess(
+  path: string,
+  world: ConfigWorld = machine,
+  needsPort = true,
+): AdminAccess {
   const read = readConfigText(path, world);
-  return read.ok ? parseAdminAccess(read.text, path, world) : read;
+  return read.ok ? parseAdminAccess(read.text, path, world, needsPort) : read;
 }
 
-/** @param path the name shown in errors; relative paths start at its folder */
+/**
+ * @param path the name shown in errors; relative paths start at its folder
+ * @param needsPort whether a section without a fixed port is an error
+ */
 export function parseAdminAccess(
   text: string,
   path: string,
   world: ConfigWorld = machine,
+  needsPort = true,
 ): AdminAccess {
   const source = readableSource(text, path);
   const broken = syntaxProblem(source, text);
@@ -54,7 +62,7 @@ export function parseAdminAccess(
     ...(values.content as { admin: object }).admin,
     ...(token === undefined ? {} : { token }),
   });
-  if (values.errors.length > 0 || !parsed.success || parsed.data.listen.port === 0) {
+  if (values.errors.length > 0 || !parsed.success || (needsPort && parsed.data.listen.port === 0)) {
     return { ok: false, problem: sectionProblem(source, values.errors) };
   }
   const { listen: bound, token: secret } = parsed.data;

@@ -1,9 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isRecord } from '../../base/is-record.ts';
 import { defaultPool } from '../../base/pool.ts';
+import { isSameLogin } from '../../base/store-address.ts';
 import type { Config } from './config.ts';
 import { poolHealth } from './sections/pools.ts';
 import { mergeLayers } from './sections/server-settings.ts';
+import { storeOf } from './sections/session-store.ts';
 import { isReloadable } from './schema.ts';
 
 /** A configuration whose sections can be replaced. */
@@ -27,6 +29,26 @@ export function differentKeys(one: Config, other: Config): readonly string[] {
     .filter((key) => hasServer || !sidecarLimit.test(key))
     .filter((key) => !isDeepStrictEqual(before.get(key), after.get(key)))
     .sort();
+}
+
+/**
+ * Returns whether a reload applies the change of a key. It replaces a secret, but neither switches encryption on or off,
+ * nor changes the account or the database that a password belongs to.
+ */
+export function isLiveChange(key: string, running: Config, next: Config): boolean {
+  const both = [running, next];
+  switch (key) {
+    case 'stamps.keys':
+      return both.every(({ stamps }) => stamps.isRandom !== true);
+    case 'gossip.keys':
+      return both.every(({ gossip }) => gossip.keys.length > 0);
+    case 'gossip.discovery.etcd.password':
+      return running.gossip.discovery.etcd?.username === next.gossip.discovery.etcd?.username;
+    case 'application.store':
+      return isSameLogin(storeOf(running) ?? '', storeOf(next) ?? '');
+    default:
+      return isReloadable(key);
+  }
 }
 
 /**

@@ -12,6 +12,9 @@ import { type ConfigWorld, Resolver } from './resolve.ts';
 /** The file as it was read. A reload compares a list as one value, so it reports an edited file under its own key. */
 export type EnvFile = readonly [path: string, text: string];
 
+/** The variables that {@link loadEnvFile} has added to this process. A reload must take them from the file again. */
+const loadedNames = new Set<string>();
+
 export function resolveEnvFile(file: string, resolver: Resolver): EnvFile {
   const text = resolver.text(['application', 'envFile'], file, configLimits.envFileBytesMax);
   return [resolver.absolute(file), text ?? ''];
@@ -29,6 +32,7 @@ export function resolverOf(content: unknown, fileName: string, world: ConfigWorl
   const file = isRecord(application) ? application['envFile'] : undefined;
   if (typeof file !== 'string' || file === '') return new Resolver(folder, world);
   const env = { ...world.env };
+  if (world.env === process.env) for (const name of loadedNames) Reflect.deleteProperty(env, name);
   const resolver = new Resolver(folder, { ...world, env });
   addVariables(resolveEnvFile(file, resolver), env);
   return resolver;
@@ -41,7 +45,10 @@ export function loadEnvFile({
   readonly kind: string;
   readonly envFile?: EnvFile;
 }): void {
-  if (envFile !== undefined) addVariables(envFile, process.env);
+  if (envFile === undefined) return;
+  for (const name of variablesIn(envFile[1]).keys())
+    if (process.env[name] === undefined) loadedNames.add(name);
+  addVariables(envFile, process.env);
 }
 
 function addVariables([, text]: EnvFile, env: NodeJS.ProcessEnv): void {

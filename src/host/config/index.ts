@@ -10,6 +10,7 @@ export {
   copyKey,
   copyListenerKeys,
   hasSipServers,
+  isLiveChange,
   type ReplaceableConfig,
 } from './difference.ts';
 export { loadEnvFile } from './env-file.ts';

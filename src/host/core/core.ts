@@ -18,6 +18,7 @@ import { moduleOutlet } from './module-outlet.ts';
 import { Monitor, checkRecorders } from './monitor.ts';
 import { subscribePipeline } from './sip-messages.ts';
 import { SipProxy } from './sip-proxy.ts';
+import { StampRotation } from './stamp-rotation.ts';
 import type { World } from './world.ts';
 
 /*
@@ -45,6 +46,7 @@ export class Core extends ClusterNode {
   /** Searches the trace buffers of this peer. Undefined if tracing is off. */
   readonly trace: TraceResult | undefined;
   readonly monitor: Monitor;
+  readonly stampRotation: StampRotation = new StampRotation(this);
   readonly linkHandler: LinkHandler;
 
   constructor(config: Config, world: World) {
@@ -63,6 +65,7 @@ export class Core extends ClusterNode {
    * Updates the subsystems that cache configuration values, after a reload has changed the given configuration keys.
    */
   configChanged(keys: readonly string[]): void {
+    if (keys.includes('stamps.keys')) this.stampRotation.apply();
     this.sip.configChanged(keys);
     this.monitor.settings.configChanged();
     if (keys.some((key) => key === 'pools' || key.startsWith('http.'))) this.http.configChanged();

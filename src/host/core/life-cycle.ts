@@ -30,6 +30,7 @@ export interface DrainProgress {
 interface Drain {
   readonly beganAtMs: number;
   readonly endsAtMs: number;
+  readonly mayStop: (nowMs: number) => boolean;
   /** The time at which the progress of the drain was last logged. */
   loggedAtMs: number;
   readonly over: PromiseWithResolvers<void>;
@@ -239,8 +240,10 @@ export class LifeCycle {
    *
    * After {@link handOver}, the peer waits only for the calls that were active then, and at the end for those that ring
    * through it.
+   *
+   * @param mayStop is polled, and ends the quiet period early by returning true
    */
-  async drained(): Promise<void> {
+  async drained(mayStop: Drain['mayStop'] = () => false): Promise<void> {
     if (this.#options.config.shutdown === 'handover') this.handOver();
     this.#beginDrain();
     const nowMs = this.#options.clock.now();
@@ -248,6 +251,7 @@ export class LifeCycle {
     this.#drain ??= {
       beganAtMs: nowMs,
       endsAtMs: nowMs + drainTimeoutMs,
+      mayStop,
       loggedAtMs: nowMs,
       over: Promise.withResolvers(),
     };
@@ -334,6 +338,7 @@ export class LifeCycle {
   }
 
   #isQuiet(drain: Drain, nowMs: number): boolean {
+    if (drain.mayStop(nowMs)) return true;
     const quietMs = nowMs - Math.max(this.#busyAtMs, drain.beganAtMs);
     return quietMs >= Math.max(this.#options.config.drainQuietMs, lifeLimits.gossipDelayMs);
   }

@@ -27,6 +27,26 @@ export const peerLimits = {
   strandedPoolsPollMs: 2_000,
 } as const;
 
+/** The check of new stamp keys against the other peers. */
+export const rotationLimits = {
+  /** The time for which a reload waits for the other peers to name their keys. */
+  askMs: 2_000,
+  /** The largest reply with a peer's keys. */
+  replyBytesMax: 4_096,
+} as const;
+
+/** The evidence on which a peer without an application stops before `drainQuietMs` has passed. */
+export const sprayerWatchLimits = {
+  /** The failed readiness checks in a row after which a sprayer has removed a peer, as by default in HAProxy and Kubernetes. */
+  failedChecks: 3,
+  /** The time for which no traffic may arrive after that. It is T2, the longest pause between retransmissions of a SIP response. */
+  silenceMs: 4_000,
+  /** The time for which a client of `/readyz` and an unanswered request count. A longer `drainQuietMs` is never cut short. */
+  memoryMs: 32_000,
+  /** With more clients of `/readyz` than this, the peer waits for `drainQuietMs`. */
+  clientsMax: 256,
+} as const;
+
 export const floatingLimits = {
   /** The interval at which a peer with `sip.floating` reads the addresses of its host. */
   pollIntervalMs: 100,

@@ -37,12 +37,15 @@ import type { HostedFeatures } from './hosted-features.ts';
 import { mismatchesOf, noticesOf, statusOf, warningsOf, type ReportedPeer } from './peer-status.ts';
 import type { Reload } from './reload.ts';
 import { tryDraft } from './rule-trial.ts';
+import type { SprayerWatch } from './sprayer-watch.ts';
 
 /** The parts of a running peer that the admin API reads and changes. */
 export interface AdministeredPeer extends ReportedPeer {
   readonly log: Logger;
   readonly reloader: Reload;
   readonly hosted: Pick<HostedFeatures, 'routes'>;
+  readonly sprayer: Pick<SprayerWatch, 'checked'>;
+  nextToken(): string | undefined;
 }
 
 /** Creates the admin server, and connects each of its routes to the subsystem that serves it. */
@@ -94,6 +97,9 @@ export function createAdmin(
       if (core.floating !== undefined && !lacksVrrpSocket())
         core.floating.checks.checked(clock.now());
     },
+    readinessChecked: (client: string, isReady: boolean): void =>
+      peer.sprayer.checked(client, isReady, clock.now()),
+    nextToken: () => peer.nextToken(),
     drain: (): void => life.drain(),
     undrain: (): void => life.undrain(),
     handover: (): string | undefined => life.handOver(),

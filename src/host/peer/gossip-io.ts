@@ -1,9 +1,10 @@
 import { hash } from 'node:crypto';
 import type { Logger } from 'pino';
 import type { KeySource } from '../admin/index.ts';
-import { announcedMember } from '../../cluster/view/index.ts';
+import { announcedMember, livingPeers } from '../../cluster/view/index.ts';
 import { parseHostPort } from '../config/address.ts';
 import type { Core } from '../core/core.ts';
+import { keyChangeFaults, type NamedKey } from '../core/key-change.ts';
 import { plainNotice, type Notice } from '../../observability/status/notice.ts';
 import {
   keyId,
@@ -63,6 +64,31 @@ export class GossipIo {
       ask: () => rotate({ kind: 'list' }),
       change: (kind, key) => rotate({ kind, key }),
     };
+  }
+
+  /** Returns the reasons why these keys would cut this peer off from other members. */
+  async keyFaults(next: readonly Uint8Array[]): Promise<string[]> {
+    const { config, membership } = this.#core;
+    const running = this.agent?.keys?.secrets();
+    if (running === undefined) return ['gossip has not started yet; reload again in a moment'];
+    const { answers } = await this.keys.ask();
+    const idsAt = (name: string): string[] =>
+      (answers.get(name)?.keys ?? []).map((key) => keyId(Buffer.from(key, 'base64')));
+    const names = [...answers.keys(), ...livingPeers(membership.members()).map(({ name }) => name)];
+    const others = names.filter((name) => name !== config.name);
+    const named = (key: Uint8Array): NamedKey => ({ id: keyId(key), digest: keyId(key) });
+    const keysAt = new Map(others.map((name) => [name, idsAt(name)]));
+    return keyChangeFaults('gossip.keys', running.map(named), next.map(named), keysAt);
+  }
+
+  /** Applies the keys that a reload has changed. As at a start, an edit of `gossip.keys` replaces those of `sailring keys`. */
+  async configChanged(changed: readonly string[]): Promise<void> {
+    const { seeds, keys, discovery } = this.#core.config.gossip;
+    if (changed.includes('gossip.seeds')) this.agent?.setConfiguredSeeds(seeds);
+    this.#discovery?.setEtcdPassword(discovery.etcd?.password);
+    if (!changed.includes('gossip.keys')) return;
+    this.agent?.keys?.replace(keys);
+    await this.#keyring?.saveConfigured(keys);
   }
 
   /** Returns the current problems with the discovery of seeds and with the key file. */

@@ -108,6 +108,11 @@ export class HttpIo implements HttpServers {
     return listen && listener && formatHostPort(listen.address, listener.port);
   }
 
+  /** The number of open client connections. */
+  get connections(): number {
+    return this.#listeners.all.reduce((sum, { connections }) => sum + connections, 0);
+  }
+
   /** The certificates that the listeners present. */
   get certificates(): ShownCertificate[] {
     return this.#listeners.all.flatMap((listener) => listener.certificates);

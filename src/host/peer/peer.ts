@@ -21,6 +21,7 @@ import { isTestedNode, testedMajors } from '../io/node-internals/tested-versions
 import { probePort } from '../io/port-probe.ts';
 import { StateFolder } from '../io/state/index.ts';
 import { sipSocketLimits } from '../../protocol/sip/limits.ts';
+import type { AdminServer } from '../admin/index.ts';
 import { createAdmin } from './admin.ts';
 import { applicationFactory, type ApplicationFactory } from './application.ts';
 import { CertificateWatch } from './certificate-watch.ts';
@@ -34,6 +35,7 @@ import { PeerRules } from './rules.ts';
 import { peerStore, type PeerStore } from './session-store.ts';
 import { StrandedPools } from './stranded-pools.ts';
 import { SipIo } from './sip-io.ts';
+import { SprayerWatch } from './sprayer-watch.ts';
 
 /*
  * Runs a real peer. This folder creates the sockets and files, gives them to the core as its `World`, and starts and
@@ -72,6 +74,8 @@ export interface PeerOutputs {
   readonly tokenFolder?: string | undefined;
   /** Whether the configuration file lets no other peer join. That of a worker process always names the other workers. */
   readonly isAlone?: boolean;
+  /** Returns the `admin.token` that a reload would apply. */
+  readonly nextToken?: (() => string | undefined) | undefined;
 }
 
 /** How a peer of `sailring cluster` differs from one in production. Its module logs at every level. */
@@ -154,6 +158,7 @@ class Peer implements RunningPeer, World {
   readonly certificates: CertificateWatch;
   readonly reloader: Reload;
   readonly hosted = new HostedFeatures();
+  readonly sprayer: SprayerWatch;
   bound: PeerAddresses | undefined;
   readonly #store: readonly Service[];
   readonly #sipIo: SipIo;
@@ -161,6 +166,7 @@ class Peer implements RunningPeer, World {
   /** The services that were started, to be stopped in reverse order. */
   readonly #started: Omit<Service, 'start'>[] = [];
   readonly #outputs: PeerOutputs;
+  #admin: AdminServer | undefined;
   #hasLinks = false;
 
   constructor(
@@ -235,8 +241,21 @@ class Peer implements RunningPeer, World {
       hosted: this.hosted,
       overridesChanged,
       httpChanged: () => this.httpServers.configChanged(),
-      seedsChanged: () => this.gossipIo.agent?.setConfiguredSeeds(config.gossip.seeds),
+      gossip: this.gossipIo,
+      secretsChanged: (changed) => {
+        store?.setPasswordFrom(config);
+        return Promise.all([
+          this.#admin?.setTokens(config.admin),
+          this.gossipIo.configChanged(changed),
+          ...Object.values(uses).map((it) => it.reloadCertificates()),
+        ]);
+      },
     });
+    this.sprayer = new SprayerWatch(config, counters, () => this.httpServers.connections);
+  }
+
+  nextToken(): string | undefined {
+    return this.#outputs.nextToken?.();
   }
 
   get gossip(): World['gossip'] {
@@ -311,7 +330,7 @@ class Peer implements RunningPeer, World {
     this.#hasLinks = true;
     if (!bindsLate) await this.httpServers.start();
     await run(this.certificates);
-    const admin = createAdmin(this, this.#outputs.tokenFolder);
+    const admin = (this.#admin = createAdmin(this, this.#outputs.tokenFolder));
     this.#started.push(admin);
     const adminAddress = await admin.start();
     await run(this.gossipIo);
@@ -343,7 +362,7 @@ class Peer implements RunningPeer, World {
       if (!core.membership.isCovered) this.#sipIo.listeners.stopAccepting();
     };
     if (core.isReplaceable) stopAccepting();
-    await core.life.drained();
+    await core.life.drained((nowMs) => this.sprayer.mayStop(nowMs));
     if (core.life.leftMs > 0) await core.floating?.released();
     await this.#serveWhileStreaming();
     // HTTP exchanges that this peer relays get the rest of the drain timeout. SIP is still relayed meanwhile.

@@ -6,7 +6,7 @@ import { defaultPool } from '../../base/pool.ts';
 import {
   configuredPools,
   differentKeys,
-  isReloadable,
+  isLiveChange,
   changedOwnHealth,
   poolHealth,
   shownConfig,
@@ -15,20 +15,24 @@ import {
   type Config,
   type ReplaceableConfig,
 } from '../config/index.ts';
+import { isLoopback } from '../config/address.ts';
 import type { Core } from '../core/core.ts';
 import type { RuleDocument } from '../../protocol/dcr/index.ts';
 import { missingPoolWarnings, servedPools } from '../../observability/diagnostics/missing-pools.ts';
 import { moduleVersion } from '../io/application/module-version.ts';
 import type { ModuleVersions } from '../../observability/status/checks/modules.ts';
 import type { Notice } from '../../observability/status/notice.ts';
+import type { GossipIo } from './gossip-io.ts';
 import type { HostedFeatures } from './hosted-features.ts';
+import { loginFaults } from './session-store.ts';
 
 /*
  * Reloads the configuration file of a running peer, on SIGHUP or by the admin API.
  *
  * A reload is atomic: the file and its rules are read and validated first, and after any error the old configuration
- * stays in force. Each changed key that its section marks as reloadable is then copied into the one `Config` object
- * that all subsystems share. Other changed keys keep their old values and are reported as needing a restart.
+ * stays in force. A new secret that would lose calls, members or the database counts as an error. Each changed key that
+ * its section marks as reloadable is then copied into the one `Config` object that all subsystems share. Other changed keys
+ * keep their old values and are reported as needing a restart.
  *
  * Most subsystems read a reloadable value each time they use it. The few that cache one are notified. Reloads run one
  * at a time, and requests that arrive during a reload share the next one.
@@ -65,7 +69,9 @@ export interface ReloadParts {
   readonly hosted: Pick<HostedFeatures, 'prepareReload' | 'reload'>;
   /** Applies `instances.overrides` and the health settings of pools to the connections to remote SIP servers. */
   readonly overridesChanged: () => void;
-  readonly seedsChanged: () => void;
+  readonly gossip: Pick<GossipIo, 'keyFaults'>;
+  /** Gives the gossip agent, the admin server, the store and the users of certificates their new settings and secrets. */
+  readonly secretsChanged: (changed: readonly string[]) => Promise<unknown>;
   /** Applies the rules, timeouts and limits of the HTTP listeners and connection pools. */
   readonly httpChanged: () => void;
 }
@@ -135,8 +141,7 @@ export class Reload implements ConfigSource {
   }
 
   notices(): Notice[] {
-    // `sailring keys` changes the gossip keys of a running peer, and the file then only follows.
-    const keys = this.#needsRestart.filter((key) => key !== 'gossip.keys');
+    const keys = this.#needsRestart;
     if (keys.length === 0) return [];
     const text = `must be restarted to apply ${keys.join(', ')}`;
     const advice =
@@ -162,6 +167,8 @@ export class Reload implements ConfigSource {
       const found = await read();
       this.fileError = found.ok ? undefined : firstError(found.faults);
       if (!found.ok) return this.#reject(found.faults);
+      const unsafe = await this.#secretFaults(found.config);
+      if (unsafe.length > 0) return this.#reject(unsafe);
       await this.readModule();
       // Loading these files is the last step that can fail, so it runs before any setting is changed.
       const useRules = await rules.load(found.config.rules.file);
@@ -176,7 +183,9 @@ export class Reload implements ConfigSource {
         ...(usePrefixes() ? ['rules.prefixes'] : []),
         ...ofFeatures,
       ];
-      return this.#apply(found.config, edited, found.warnings);
+      const outcome = this.#apply(found.config, edited, found.warnings);
+      await this.#parts.secretsChanged(outcome.changed);
+      return outcome;
     } catch (error) {
       const faults = String(error instanceof Error ? error.message : error).split('\n');
       this.fileError = firstError(faults);
@@ -184,6 +193,21 @@ export class Reload implements ConfigSource {
     } finally {
       undo.dispose();
     }
+  }
+
+  /** Returns the reasons why the changed secrets of a valid file must not be applied to the running cluster. */
+  async #secretFaults(next: Config): Promise<readonly string[]> {
+    const { config, core, gossip } = this.#parts;
+    const changed = differentKeys(config, next).filter((key) => isLiveChange(key, config, next));
+    const { address } = config.admin.listen;
+    const open = `admin.token is missing, but the admin server still listens on ${address}; keep the token until you have restarted the peer`;
+    const faults = await Promise.all([
+      changed.includes('stamps.keys') ? core.stampRotation.faults(next.stamps.keys) : [],
+      changed.includes('gossip.keys') ? gossip.keyFaults(next.gossip.keys) : [],
+      changed.includes('application.store') ? loginFaults(next) : [],
+      next.admin.token === undefined && !isLoopback(address) ? [open] : [],
+    ]);
+    return faults.flat();
   }
 
   #reject(faults: readonly string[]): ReloadOutcome {
@@ -211,17 +235,21 @@ export class Reload implements ConfigSource {
     parts.core.configChanged(changed);
     if (changed.includes('instances.overrides') || changed.includes('pools'))
       parts.overridesChanged();
-    if (changed.includes('gossip.seeds')) parts.seedsChanged();
     parts.httpChanged();
   }
 
   /** @param edited the keys that name a file whose content has changed */
-  #apply(next: Config, edited: readonly string[], fileWarnings: readonly string[]): ReloadOutcome {
+  #apply(
+    next: Config,
+    edited: readonly string[],
+    fileWarnings: readonly string[],
+  ): Extract<ReloadOutcome, { isTaken: true }> {
     const { config, log, counters, core } = this.#parts;
     const listeners = copyListenerKeys(next, config) ? ['http.listeners'] : [];
     const keys = differentKeys(config, next);
+    const running = { ...config };
     const isLive = (key: string): boolean =>
-      isReloadable(key) &&
+      isLiveChange(key, running, next) &&
       // Remote servers need the upstream socket, which is opened only when the peer starts.
       (key !== 'instances.list' || core.world.sipServers !== undefined) &&
       // A peer that has started alone cannot gossip with any seed.

@@ -5,6 +5,7 @@ import {
   isPostgresUrl,
   memoryStore,
   newStoreBeside,
+  parsePostgresUrl,
 } from '../../base/store-address.ts';
 import { StoreFault, type StoredPool } from '../../sessions/store/driver.ts';
 import { storeOf, type Config } from '../config/index.ts';
@@ -16,6 +17,8 @@ export interface PeerStore {
   readonly driver: StoreConnection;
   start(): Promise<void>;
   stop(): Promise<void>;
+  /** Applies the password in the URL of a reloaded configuration. */
+  setPasswordFrom(config: Config): void;
 }
 
 /**
@@ -72,7 +75,25 @@ export async function peerStore(
     }
   };
 
-  return { driver, start, stop: () => driver.close() };
+  const setPasswordFrom = (next: Config): void => {
+    const url = parsePostgresUrl(storeOf(next) ?? '');
+    if (typeof url !== 'string') driver.setPassword?.(url.password ?? '');
+  };
+  return { driver, start, stop: () => driver.close(), setPasswordFrom };
+}
+
+/** Returns the reason why the database rejects the login of a configuration. As at a start, it may be down. */
+export async function loginFaults(config: Config): Promise<string[]> {
+  const driver = await openStore(storeOf(config)!, { mustExist: true });
+  try {
+    await driver.check();
+    return [];
+  } catch (error) {
+    const { kind, message } = error as StoreFault;
+    return kind === 'unfit' ? [`the new URL in application.store does not work: ${message}`] : [];
+  } finally {
+    await driver.close();
+  }
 }
 
 function anotherStore(address: string): string {

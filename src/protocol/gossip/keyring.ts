@@ -50,10 +50,15 @@ interface Key {
  * one.
  */
 export class Keyring {
-  #keys: readonly Key[];
+  #keys: readonly Key[] = [];
 
   /** The first key becomes the primary. Throws if there is no key, too many keys, or a key of an invalid size. */
   constructor(keys: readonly Uint8Array[]) {
+    this.replace(keys);
+  }
+
+  /** Replaces all keys, with the same rules as the constructor. */
+  replace(keys: readonly Uint8Array[]): void {
     if (keys.length === 0) throw new RangeError('a keyring needs a key');
     this.#keys = [];
     for (const key of keys) {

@@ -25,6 +25,7 @@ import type { HttpRouting } from './routing.ts';
 import { type CandidateCookie, isPreference, SessionCookies } from './session-cookies.ts';
 import { type SessionId, sessionIdSetBy } from './session-id.ts';
 import { visitorFor } from './session-selection.ts';
+import { suitsSharedCache } from './shared-cache.ts';
 import {
   type ClientCookies,
   type NewStamps,
@@ -91,7 +92,9 @@ export class SessionStamps {
     returned: ResponseHead,
   ): HeaderBlock {
     const isDueAnyway = this.#isDueAnyway(route, answering);
-    if (!isDueAnyway && !headers.has('set-cookie'))
+    // A shared cache could serve the renewed stamps to other clients.
+    const isRenewed = route.held.hasFormerKey === true && !suitsSharedCache(route.head, returned);
+    if (!isDueAnyway && !isRenewed && !headers.has('set-cookie'))
       return this.#hint(route, answering, returned, epochSeconds);
     const now = epochSeconds();
     const session = sessionIn(this.#cookies.setBy(headers, now), answering, route);
@@ -102,7 +105,8 @@ export class SessionStamps {
       set: headers.all('set-cookie').map((line) => line.split(';', 1)[0]!),
     };
     const isSetBehind = mayReserve(route) && this.#stamps.isSetBehind(client, route.view.instances);
-    const isDue = isSetBehind || (!isRight && isDueAnyway) || mayConcernSession(session, route);
+    const isDue =
+      isSetBehind || (isRight ? isRenewed : isDueAnyway) || mayConcernSession(session, route);
     if (!isDue) return this.#hint(route, answering, returned, epochSeconds);
     return this.#written(session, { isRight, isSetBehind, client }, route, now);
   }
@@ -133,7 +137,8 @@ export class SessionStamps {
     const reach = reachFor(session.cookies, route, isHttps, now);
     const { isReserved, isTentative } = this.#placeOf(session, need, route);
     const isInPlace = !isSetBehind && isReserved === (held.isReserved ?? false);
-    if (isRight && isInPlace && reachText(reach) === held.reach) return HeaderBlock.empty;
+    const isCurrent = reachText(reach) === held.reach && held.hasFormerKey !== true;
+    if (isRight && isInPlace && isCurrent) return HeaderBlock.empty;
     const bekey = isRight
       ? held.bekey!
       : moduleSessionOf(session.moduleCookie?.secret, pool) ||

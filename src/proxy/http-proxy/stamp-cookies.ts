@@ -87,6 +87,8 @@ export interface HeldStamps {
   readonly reach: string;
   /** Set if the stamps come from the reserve cookie; see `reserve-cookie.ts`. */
   readonly isReserved?: true;
+  /** Set if `BEKEY` was signed with a key that now only verifies. The stamps are then renewed, so that this key can be removed. */
+  readonly hasFormerKey?: true;
   /** Whether a stamp cookie failed verification. */
   readonly isForged: boolean;
   /** The values of the Cookie headers, which may hold the stamps of other pools; omitted for the default pool. */
@@ -206,6 +208,7 @@ export class StampCookies {
       hint: (beroute.value ?? bekey.value) === undefined ? this.#hintIn(cookies) : undefined,
       reach,
       isForged: bekey.isForged || beroute.isForged,
+      ...(bekey.hasFormerKey && { hasFormerKey: true as const }),
     };
     const placed = reserved === undefined ? held : { ...held, isReserved: true as const };
     return this.#tag === '' ? placed : { ...placed, cookies };
@@ -394,17 +397,18 @@ export class StampCookies {
     cookies: readonly string[],
     kind: 'bekey' | 'beroute',
     reserved: SignedPair | undefined,
-  ): { value: string | undefined; isForged: boolean } {
+  ): { value: string | undefined; isForged: boolean; hasFormerKey: boolean } {
     const name = kind === 'bekey' ? this.#names.bekeyCookie : this.#names.berouteCookie;
     const texts = reserved === undefined ? valuesOf(cookies, name) : [reserved[kind]];
     let isForged = false;
     for (const text of texts) {
       const value = this.#verified(kind, text);
-      if (value !== undefined) return { value, isForged };
+      if (value !== undefined)
+        return { value, isForged, hasFormerKey: !this.#stamper.isSigners(signatureIn(text)) };
       this.#counters.count('stamps_invalid', kind);
       isForged = true;
     }
-    return { value: undefined, isForged };
+    return { value: undefined, isForged, hasFormerKey: false };
   }
 
   #verified(kind: 'bekey' | 'beroute', text: string): string | undefined {
@@ -420,6 +424,11 @@ export class StampCookies {
   #signed(kind: 'bekey' | 'beroute', value: string): string {
     return `${encodeURIComponent(value)}.${this.#stamper.sign(kind, value)}`;
   }
+}
+
+/** Returns the `<keyId>.<mac>` at the end of a valid cookie. */
+function signatureIn(text: string): string {
+  return text.slice(text.lastIndexOf('.', text.lastIndexOf('.') - 1) + 1);
 }
 
 function valuesOf(cookies: readonly string[], name: string): readonly string[] {

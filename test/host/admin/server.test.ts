@@ -105,6 +105,7 @@ class Source implements AdminSource {
 }
 
 interface Given {
+  readonly server: AdminServer;
   readonly source: Source;
   readonly address: string;
   readonly audit: readonly string[];
@@ -140,6 +141,7 @@ async function setUp(t: TestContext, token?: string, readToken?: string): Promis
   const usual = token === undefined ? { authorization: `Bearer ${generated}` } : {};
   const { port } = parseHostPort(address)!;
   return {
+    server,
     source,
     address,
     audit,
@@ -380,6 +382,43 @@ describe('the admin server', () => {
     );
     t.after(() => server.stop());
     await assert.rejects(server.start(), { code: 'EADDRINUSE', port });
+  });
+});
+
+describe('the admin server after a reload', () => {
+  const [former, next] = ['former-0123456789abcdef', 'second-0123456789abcdef'];
+  const bearer = (token: string): { authorization: string } => ({
+    authorization: `Bearer ${token}`,
+  });
+  const listen = { address: '127.0.0.1', port: 0 };
+
+  it('accepts the token of the file only for a reload, until that has applied it', async (t) => {
+    const { server, source, ask } = await setUp(t, former, 'reader-0123456789abcdef');
+    Object.assign(source, { nextToken: () => next });
+    const statuses = (token: string): Promise<unknown[]> =>
+      Promise.all(
+        ['/reload', '/drain'].map(async (path) => (await ask('POST', path, bearer(token))).status),
+      );
+    // This server has no route for reloads, so an authorised request gets 404.
+    assert.deepEqual(await statuses(next), [404, 401]);
+    assert.deepEqual(await statuses('neither-0123456789abcdef'), [401, 401]);
+    assert.deepEqual(await statuses('reader-0123456789abcdef'), [403, 403]);
+    assert.equal((await ask('POST', '/reload', {})).status, 401);
+    await server.setTokens({ listen, token: next });
+    assert.deepEqual(await statuses(next), [404, 202]);
+    assert.deepEqual(await statuses(former), [401, 401]);
+    assert.deepEqual(await statuses('reader-0123456789abcdef'), [401, 401]);
+  });
+
+  it('rejects a request whose token is replaced while its body arrives', async (t) => {
+    const { server, address } = await setUp(t, former);
+    const headers = { ...bearer(former), expect: '100-continue' };
+    const client = request(`http://${address}/`, { method: 'POST', headers, agent: false });
+    await once(client, 'continue');
+    await server.setTokens({ listen, token: next });
+    client.end('tab=explain');
+    const [answer] = (await once(client, 'response')) as [IncomingMessage];
+    assert.equal(answer.resume().statusCode, 401);
   });
 });
 

@@ -12,10 +12,12 @@ export const admin = z.strictObject({
     .exactOptional()
     .describe(
       `Bearer token for full access, of at least ${configLimits.adminTokenCharactersMin} characters. Required on a non-loopback address. Without it, the peer generates one in its data folder.`,
-    ),
+    )
+    .meta({ reloadable: true }),
   readToken: secret
     .exactOptional()
-    .describe('Bearer token for read-only access, for example for Prometheus. Requires `token`.'),
+    .describe('Bearer token for read-only access, for example for Prometheus. Requires `token`.')
+    .meta({ reloadable: true }),
 });
 
 type AdminSettings = Parsed<typeof admin>;

@@ -57,7 +57,7 @@ const etcd = z.strictObject({
     .default(15_000)
     .describe("Lease time: a peer's entry expires this long after its last renewal."),
   username: z.string().min(1).max(256).exactOptional().describe('User name for etcd.'),
-  password: secret.exactOptional().describe('Password for etcd.'),
+  password: secret.exactOptional().describe('Password for etcd.').meta({ reloadable: true }),
   tls: tls.exactOptional().describe('Certificates for `https` endpoints.'),
 });
 

@@ -50,7 +50,8 @@ export const gossip = z.strictObject({
     .default([])
     .describe(
       'Encryption keys of 16, 24 or 32 bytes in base64, the same on all peers. The first encrypts, and all decrypt. Without keys, gossip is unencrypted, and a peer on loopback without seeds accepts no members.',
-    ),
+    )
+    .meta({ reloadable: true }),
   allow: z
     .array(network)
     .max(gossipLimits.allowedSourcesMax)

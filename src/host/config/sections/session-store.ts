@@ -16,8 +16,9 @@ import { hasSeeds, type GossipSettings } from './gossip.ts';
 export const store = secret
   .exactOptional()
   .describe(
-    "Where the module's values and alarms are stored: a PostgreSQL URL, the path of a SQLite file that ends in `.db`, `.sqlite` or `.sqlite3`, or `memory`. Write it as text, `{file: path}` or `{env: NAME}`. A peer that can join a cluster must set it. A single peer defaults to `sessions.db` in its data folder, and the demo to `memory`.",
-  );
+    "Where the module's values and alarms are stored: a PostgreSQL URL, the path of a SQLite file that ends in `.db`, `.sqlite` or `.sqlite3`, or `memory`. Write it as text, `{file: path}` or `{env: NAME}`. A peer that can join a cluster must set it. A single peer defaults to `sessions.db` in its data folder, and the demo to `memory`. A reload applies only a new password.",
+  )
+  .meta({ reloadable: true });
 
 const path = ['application', 'store'];
 const exampleUrl = 'postgres://USER:PASSWORD@HOST/DATABASE';

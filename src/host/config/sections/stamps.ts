@@ -21,7 +21,8 @@ export const stamps = z.strictObject({
     .default([])
     .describe(
       'Signing keys, the same on all peers. The first signs, and all verify. Without keys, a single peer on loopback generates one and keeps it in its data folder.',
-    ),
+    )
+    .meta({ reloadable: true }),
   onInvalid: z
     .enum(['ignore', 'reject'])
     .default('ignore')

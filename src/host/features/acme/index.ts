@@ -27,6 +27,9 @@ export const acme: FeatureDefinition<Challenges> = {
     const service = new PeerAcme(peer.node, settings, peer.reloadCertificates);
     challenges.certificates = service.certificates;
     peer.supplyCertificates((names) => service.pairFor(names));
-    return { service };
+    const reload = (keys: readonly string[]): void => {
+      if (keys.includes('stamps.keys')) service.stampKeysChanged();
+    };
+    return { service, reload };
   },
 };

@@ -155,6 +155,11 @@ export class AcmeStore {
     }
   }
 
+  /** Makes the next {@link reseal} check every private key again. */
+  forgetSeals(): void {
+    this.#checked.clear();
+  }
+
   /** Removes the expired certificates that none of these peers uses. */
   async removeUnused(peers: readonly string[], unixMs: number): Promise<void> {
     for (const [id, { certificate }] of this.#issued) {

@@ -52,6 +52,11 @@ export class Discovery {
     });
   }
 
+  setEtcdPassword(password: string | undefined): void {
+    for (const it of this.#options.rendezvous)
+      if (it instanceof EtcdRendezvous) it.setPassword(password);
+  }
+
   /** Stops polling and deregisters this peer. It takes little more than 1 s at most. */
   async stop(): Promise<void> {
     this.#stop.abort();

@@ -24,6 +24,8 @@ interface EtcdCall<Value> {
  * in order, starting with the one that responded last.
  */
 export class EtcdClient {
+  /** The password of the next login. A reload may replace it. */
+  password: string | undefined;
   readonly #access: EtcdAccess;
   readonly #requestMs: number;
   #first = 0;
@@ -32,6 +34,7 @@ export class EtcdClient {
 
   constructor(access: EtcdAccess, requestMs: number = discoveryLimits.etcdRequestMs) {
     this.#access = access;
+    this.password = access.password;
     this.#requestMs = requestMs;
   }
 
@@ -94,7 +97,7 @@ export class EtcdClient {
     username: string,
     signal: AbortSignal,
   ): Promise<string | EtcdError> {
-    const body = { name: username, password: this.#access.password };
+    const body = { name: username, password: this.password };
     const etcdCall = { path: '/v3/auth/authenticate', body, answer: login };
     const loggedIn = await this.#query(endpoint, etcdCall, '', signal);
     if (loggedIn.ok) return loggedIn.value.token;

@@ -45,6 +45,10 @@ export class EtcdRendezvous implements Rendezvous {
     });
   }
 
+  setPassword(password: string | undefined): void {
+    this.#client.password = password;
+  }
+
   register(): void {
     this.#registration.start();
   }

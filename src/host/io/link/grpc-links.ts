@@ -53,6 +53,10 @@ export class GrpcLinks implements Links {
     return this.#port;
   }
 
+  async reloadCertificates(): Promise<void> {
+    await this.#certificates?.refresh();
+  }
+
   /** The certificates in use. The list is empty without TLS and before `start`. */
   get certificates(): ShownCertificate[] {
     return this.#certificates?.inForce ?? [];

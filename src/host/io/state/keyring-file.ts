@@ -38,7 +38,7 @@ const fileBytesMax = 1_024 + gossipLimits.keysMax * 64;
  */
 export class KeyringFile {
   readonly #file: PersistedFile;
-  readonly #origin: string;
+  #origin: string;
 
   constructor({ folder, configured, counters, log }: KeyringFileOptions) {
     this.#origin = originOf(configured);
@@ -87,6 +87,12 @@ export class KeyringFile {
    */
   save(keys: readonly Uint8Array[]): Promise<boolean> {
     return this.#file.save(serializeKeyring(this.#origin, keys));
+  }
+
+  /** Records a reloaded `gossip.keys`. The file is overwritten, because it may hold a key that has been removed. */
+  saveConfigured(keys: readonly Uint8Array[]): Promise<boolean> {
+    this.#origin = originOf(keys);
+    return this.save(keys);
   }
 
   notices(): Notice[] {

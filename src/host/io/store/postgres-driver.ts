@@ -46,6 +46,10 @@ export class PostgresDriver implements StoreConnection {
     this.#options = options;
   }
 
+  setPassword(password: string): void {
+    this.#pool.setPassword(password);
+  }
+
   async check(): Promise<readonly string[]> {
     await (this.#options.mustExist === true ? this.#inspect() : this.#run('check', {}));
     return [...risksOf(await this.#pool.query<ServerFacts>(factsQuery)), ...this.#pool.risks()];

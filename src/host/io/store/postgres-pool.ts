@@ -9,7 +9,7 @@ import { closedFault } from './store-connection.ts';
 
 /** The connections of one process to PostgreSQL. They are opened when a query needs them. */
 export class PostgresPool {
-  readonly #address: PostgresAddress;
+  #address: PostgresAddress;
   readonly #sockets = new Set<Socket>();
   #pool: pg.Pool | undefined;
   #isClosed = false;
@@ -17,6 +17,10 @@ export class PostgresPool {
 
   constructor(address: PostgresAddress) {
     this.#address = address;
+  }
+
+  setPassword(password: string): void {
+    this.#address = { ...this.#address, password };
   }
 
   /** Returns the protections that the URL asks for, and that the latest connection lacks. */
@@ -53,7 +57,7 @@ export class PostgresPool {
   }
 
   #createPool(): pg.Pool {
-    const address = this.#address;
+    const address = (): PostgresAddress => this.#address;
     const stream = (): Socket => {
       const socket = new Socket().on('close', () => this.#sockets.delete(socket));
       this.#sockets.add(socket);
@@ -62,7 +66,7 @@ export class PostgresPool {
     const pool = new pg.Pool({
       Client: class extends PostgresClient {
         constructor() {
-          super(address, stream);
+          super(address(), stream);
         }
       },
       max: storeDriverLimits.connectionsMax,

@@ -5,6 +5,8 @@ import { setOwnTimeout } from '../node-internals/timer-watch.ts';
 import { storeDriverLimits } from './limits.ts';
 import { closedFault, type StoreConnection, type StoreOptions } from './store-connection.ts';
 
+type Operation = Exclude<keyof StoreConnection, 'setPassword'>;
+
 export interface SqliteSettings {
   readonly path: string;
   readonly mustExist: boolean;
@@ -14,7 +16,7 @@ export interface SqliteSettings {
 
 export interface SqliteRequest {
   readonly id: number;
-  readonly operation: keyof StoreConnection;
+  readonly operation: Operation;
   readonly parameters: readonly unknown[];
 }
 
@@ -63,11 +65,11 @@ export class SqliteDriver implements StoreConnection {
     void worker?.terminate();
   }
 
-  #operation<Name extends keyof StoreConnection>(name: Name): StoreConnection[Name] {
+  #operation<Name extends Operation>(name: Name): StoreConnection[Name] {
     return ((...parameters: unknown[]) => this.#send(name, parameters)) as StoreConnection[Name];
   }
 
-  #send(operation: keyof StoreConnection, parameters: readonly unknown[]): Promise<unknown> {
+  #send(operation: Operation, parameters: readonly unknown[]): Promise<unknown> {
     if (this.#isClosed) return Promise.reject(closedFault());
     const id = ++this.#lastId;
     return new Promise((resolve, reject) => {

@@ -13,6 +13,8 @@ export const storeRevision = 2;
 export interface StoreConnection extends StoreDriver {
   /** Connects and verifies the store, without writing if it must exist. Returns the ways in which it can lose a commit. */
   check(): Promise<readonly string[]>;
+  /** Sets the password of the connections that are opened from now on. */
+  setPassword?(password: string): void;
 }
 
 export interface StoreOptions {

@@ -15,9 +15,8 @@ import {
   type CertificatePair,
 } from '../../../io/certificate-files.ts';
 import { sendRequest } from '../../../io/single-request.ts';
-import { Sealer } from '../../../../cluster/routing/sealer.ts';
 
-type AcmeNode = Pick<ClusterNode, 'config' | 'life' | 'membership' | 'state' | 'world'>;
+type AcmeNode = Pick<ClusterNode, 'config' | 'life' | 'membership' | 'stamper' | 'state' | 'world'>;
 
 /** Connects automatic certificates to the cluster state, the listeners and the network. */
 export class PeerAcme {
@@ -25,15 +24,17 @@ export class PeerAcme {
   readonly #node: AcmeNode;
   readonly #store: AcmeStore;
   readonly #stopped = new AbortController();
+  readonly #refresh: () => void;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(node: AcmeNode, settings: AcmeConfig, onCertificate: () => void) {
     const { config, state, membership, world } = node;
     const { clock, counters, log } = world;
     this.#node = node;
-    const entries = state.section('acme/', () => {
+    this.#refresh = (): void => {
       if (this.#store.refresh()) onCertificate();
-    });
+    };
+    const entries = state.section('acme/', this.#refresh);
     this.#store = new AcmeStore(
       {
         read: () => entries.read(),
@@ -45,7 +46,7 @@ export class PeerAcme {
           return outcome.stored === 'disk';
         },
       },
-      new Sealer(config.stamps.keys.map(({ secret }) => secret)),
+      node.stamper.sealer,
       (cert) => void createSecureContext({ cert }),
     );
     this.certificates = new Certificates({
@@ -72,6 +73,14 @@ export class PeerAcme {
       if (membership.differences.isHarmful) return;
       if (life.hasJoined && !life.isEnding) void this.certificates.step();
     }, acmeLimits.stepMs).unref();
+  }
+
+  /** Encrypts the private keys anew at once, because the next reload may remove the former stamp key. */
+  stampKeysChanged(): void {
+    this.#refresh();
+    this.#store.forgetSeals();
+    // The next step repeats a write that has failed, and reports it.
+    if (this.#timer !== undefined) this.#store.reseal().catch(() => this.#store.forgetSeals());
   }
 
   stop(): void {
