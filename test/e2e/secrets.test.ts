@@ -5,7 +5,9 @@ import { run, type Outcome } from '../cli/recorded-output.ts';
 import { temporaryTree } from '../support/file-tree.ts';
 import { freeTcpPort } from '../support/free-port.ts';
 import { editPeerFile, startPeerProcess, type PeerProcess } from '../support/peers.ts';
+import { appPassword, Postgres } from '../support/postgres.ts';
 import { openUdpCaller, type Call } from '../support/sip-caller.ts';
+import { requireTool } from '../support/tools.ts';
 import { asked } from '../support/waiting.ts';
 
 const stampKey = (id: string): object => ({ id, secret: `${id}-0123456789abcdef0123456789` });
@@ -38,7 +40,12 @@ describe('the secrets of three peers', () => {
     ): Record<string, unknown> => ({
       application,
       stamps: { keys: ids.split(' ').map(stampKey), onInvalid: 'reject' },
-      gossip: { listen: { port: 0 }, seeds: seeds[at], keys: gossipIds.split(' ').map(gossipKey) },
+      gossip: {
+        listen: { port: 0 },
+        insecure: true,
+        seeds: seeds[at],
+        keys: gossipIds.split(' ').map(gossipKey),
+      },
       admin: { listen: { port: ports[at] }, token },
       log: { level: 'fatal' },
     });
@@ -95,7 +102,7 @@ describe('the secrets of three peers', () => {
     assert.match(jar.get('BEKEY')!, /\.k1\./u);
 
     await refuses('k2 k1', 'k1', /stamps\.keys begins with the key "k2".* peer-2, peer-3/u);
-    await refuses('k1', 'k2 k1', /gossip\.keys begins with the key .* peer-[23], peer-[23]/u);
+    await refuses('k1', 'k2 k1', /gossip\.keys begins with the key .* peer-2, peer-3/u);
     assert.equal((await status(0, newToken)).status, 401, 'a refused reload applies nothing');
     await reloadAll('k1 k2');
     for (const at of [0, 1, 2]) assert.equal((await status(at, formerToken)).status, 401);
@@ -115,5 +122,35 @@ describe('the secrets of three peers', () => {
     await everyoneWorks();
     assert.equal((await caller.within(oldest!, 'INFO', first.sip.udp)).status, 403);
     assert.ok(await isWhole(newToken));
+  });
+});
+
+describe('the password of the session store', () => {
+  it('is replaced by a reload, unless the database rejects it', async (t) => {
+    if (!requireTool('postgres', t)) return;
+    const server = await Postgres.start();
+    t.after(() => server.remove());
+    const url = await server.database();
+    const module = join(import.meta.dirname, '../support/login-module.ts');
+    const withStore = (store: string): Record<string, unknown> => ({
+      application: { kind: 'embedded', module, store },
+      log: { level: 'fatal' },
+    });
+    const peer = await startPeerProcess(t, 'peer-1', withStore(url));
+    const reload = async (store: string): Promise<Outcome> => {
+      await editPeerFile(peer, withStore(store));
+      return run(['reload', '--admin', peer.admin]);
+    };
+    const rotated = url.replace(encodeURIComponent(appPassword), 'second');
+    assert.match((await reload(rotated)).err, /application\.store does not work.*password/u);
+    await server.query("ALTER USER app PASSWORD 'second'");
+    assert.equal((await reload(rotated)).out, 'applied: application.store\n');
+    assert.equal((await reload(`${rotated}x`)).out, 'needs a restart: application.store\n');
+    await server.query(
+      "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE usename = 'app'",
+    );
+    await asked(async () => (await fetch(`http://${peer.http}/?login=ann`)).ok, 20_000);
+    const stored = await server.query('SELECT 1 FROM sailring_values', url);
+    assert.notEqual(stored.length, 0);
   });
 });

@@ -17,7 +17,10 @@ export function keyChangeFaults(
   others: ReadonlyMap<string, readonly string[]>,
 ): string[] {
   const namesOf = (holds: (digests: readonly string[]) => boolean): string =>
-    [...others].flatMap(([name, digests]) => (holds(digests) ? name : [])).join(', ');
+    [...others]
+      .flatMap(([name, digests]) => (holds(digests) ? name : []))
+      .sort()
+      .join(', ');
   const faults: string[] = [];
   const first = after[0]!;
   const lacking = namesOf((digests) => !digests.includes(first.digest));

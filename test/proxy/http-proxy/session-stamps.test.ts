@@ -11,6 +11,7 @@ import {
   type JourneyRig,
   journeyOf,
   roomRules,
+  stampKeys,
   stampLine,
   stampsOf,
   viewWithRoutes,
@@ -102,6 +103,28 @@ describe('a session without a known name', () => {
       assert.ok(decision.kind === 'route');
       assert.deepEqual(stampsOf(pipeline, decision, 'p1', httpResponse(cookie)), [], cookie);
     }
+  });
+});
+
+describe('stamps of a key that no longer signs', () => {
+  const rotated = [{ id: 'b', secret: Buffer.alloc(32, 2) }, ...stampKeys];
+  const renewed = (target: string, keys = rotated): readonly string[] => {
+    const { pipeline } = journeyOf({ view: three, stampKeys: keys });
+    const request = httpRequest(target, stampLine(digestOf('session'), 'p2'));
+    const decision = pipeline.decide(request, httpClient);
+    assert.ok(decision.kind === 'route');
+    return pipeline.responseCookies(decision, 'p2', httpResponse()).all('set-cookie');
+  };
+
+  it('are renewed with their values', () => {
+    const [bekey = '', beroute = ''] = renewed('/');
+    assert.match(bekey, new RegExp(`^BEKEY=${digestOf('session')}\\..*\\.b\\.`, 'u'));
+    assert.match(beroute, /^BEROUTE=p2\.b\./u);
+    assert.deepEqual(renewed('/', rotated.toReversed()), []);
+  });
+
+  it('stay out of a response that a shared cache may store', () => {
+    assert.deepEqual(renewed('/logo.png'), []);
   });
 });
 
