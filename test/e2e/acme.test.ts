@@ -11,7 +11,12 @@ import { connect } from 'node:tls';
 import { makeCertificate } from '../support/certificate.ts';
 import { freeSipPorts } from '../support/free-port.ts';
 import { startPebble } from '../support/pebble.ts';
-import { endPeerProcess, startPeerProcess, type PeerProcess } from '../support/peers.ts';
+import {
+  endPeerProcess,
+  reloadPeerProcess,
+  startPeerProcess,
+  type PeerProcess,
+} from '../support/peers.ts';
 import { requireTool } from '../support/tools.ts';
 import { asked } from '../support/waiting.ts';
 
@@ -22,6 +27,10 @@ async function certificateAt(port: number): Promise<X509Certificate> {
   socket.destroy();
   return certificate;
 }
+
+const stampsOf = (keyIds: readonly string[]): object => ({
+  keys: keyIds.map((id) => ({ id, secret: `the ${id} secret of this test` })),
+});
 
 /** Peers with HTTPS, SIP over TLS and WSS, and a sprayer that passes the challenges of Pebble to them in turn. */
 async function startSite(t: TestContext, keyType: string) {
@@ -54,7 +63,7 @@ async function startSite(t: TestContext, keyType: string) {
         acme: { ...acme, keyType, email: 'ops@example.com', agreeToTerms: true },
         dataDir: join(folder, name),
         instances: { list: [{ name: 'web', http: '127.0.0.1:9' }] },
-        stamps: { keys: keyIds.map((id) => ({ id, secret: `the ${id} secret of this test` })) },
+        stamps: stampsOf(keyIds),
         gossip: { listen: { port: 0 }, seeds: [...peers.values()].map(({ gossip }) => gossip) },
         http: {
           listeners: [
@@ -75,6 +84,8 @@ async function startSite(t: TestContext, keyType: string) {
       const peer = await startPeerProcess(t, name, config, undefined, (text) => (seen.log += text));
       peers.set(name, { ...peer, ports });
     },
+    reload: (name: string, keyIds: readonly string[]) =>
+      reloadPeerProcess(peers.get(name)!, { stamps: stampsOf(keyIds) }),
     async kill(...names: string[]) {
       for (const name of names) {
         const peer = peers.get(name)!;
@@ -124,7 +135,7 @@ it('keeps one certificate from Pebble on all listeners of a cluster', async (t) 
 
   await t.test('it outlasts a restart of all peers while the CA is down', async () => {
     await site.kill('p2', 'p3', 'p4');
-    for (const name of ['p2', 'p3']) await site.start(name, ['new', 'old']);
+    for (const name of ['p2', 'p3']) await site.start(name, ['old', 'new']);
     const failure =
       /cannot renew the certificate for example.com: .*ECONNREFUSED.*next attempt is at/su;
     await asked(async () => failure.test(await site.page('p3', '/overview')));
@@ -132,6 +143,8 @@ it('keeps one certificate from Pebble on all listeners of a cluster', async (t) 
   });
 
   await t.test('it outlasts the removal of the old stamp key', async () => {
+    for (const name of ['p2', 'p3'])
+      await asked(async () => (await site.reload(name, ['new', 'old'])).changed !== undefined);
     await site.kill('p2');
     await site.start('p5', ['new']);
     await asked(async () => (await serial()) === renewed);
