@@ -204,15 +204,18 @@ describe('a login to etcd', { timeout: 30_000 }, () => {
     assert.match(stranger.fault, /user name is empty/u);
   });
 
-  it('fails with a wrong password, which is not told', async (t) => {
+  it('fails with a wrong password, which is not told, until it is replaced', async (t) => {
     if (!requireTool('etcd', t)) return;
     const etcd = await permitted(t);
     const wrong = { ...login, password: 'a wrong one' };
-    const outcome = await client(etcd, wrong).call(path, range, anything, never);
+    const caller = client(etcd, wrong);
+    const outcome = await caller.call(path, range, anything, never);
     assert.ok(!outcome.ok);
     assert.match(outcome.fault, /authentication failed/u);
     assert.match(outcome.remedy ?? '', /^correct username and password/u);
     assert.ok(!outcome.fault.includes(wrong.password));
+    caller.password = login.password;
+    assert.ok((await caller.call(path, range, anything, never)).ok);
   });
 
   it('is done again when etcd forgot it', async (t) => {
