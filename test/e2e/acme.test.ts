@@ -144,7 +144,7 @@ it('keeps one certificate from Pebble on all listeners of a cluster', async (t) 
 
   await t.test('it outlasts the removal of the old stamp key', async () => {
     for (const name of ['p2', 'p3'])
-      await asked(async () => (await site.reload(name, ['new', 'old'])).changed !== undefined);
+      await asked(async () => 'changed' in (await site.reload(name, ['new', 'old'])));
     await site.kill('p2');
     await site.start('p5', ['new']);
     await asked(async () => (await serial()) === renewed);

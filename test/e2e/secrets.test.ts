@@ -58,7 +58,7 @@ describe('the secrets of three peers', () => {
       fetch(`http://${peers[at]!.admin}/status`, { headers: { authorization: `Bearer ${token}` } });
     const isWhole = async (token: string): Promise<boolean> => {
       const all = await Promise.all(peers.map(async (_, at) => (await status(at, token)).json()));
-      return all.every(({ ring }) => ring.members.length === 3);
+      return all.every(({ ring }: { ring: { members: unknown[] } }) => ring.members.length === 3);
     };
     await asked(() => isWhole(formerToken));
 

@@ -60,15 +60,18 @@ export class Access {
     if (origin !== undefined && !isSameOrigin(origin, host))
       return { status: 403, message: 'cross-origin requests are not allowed' };
     const presented = tokenOf(authorization ?? '');
-    if (isSame(presented, this.#generated?.text ?? this.#config.token)) return undefined;
-    if (right === 'reload' && presented !== undefined && isSame(presented, this.#nextToken()))
-      return undefined;
+    if (this.#isAdmin(presented, right)) return undefined;
     if (this.#generated !== undefined) return this.#checkGuest(host, right, this.#generated);
     if (presented === undefined) return { status: 401, message: 'a bearer token is required' };
     if (!isSame(presented, this.#config.readToken))
       return { status: 401, message: 'the bearer token is not valid' };
     const isReading = right === 'public' || right === 'read';
     return isReading ? undefined : { status: 403, message: readOnlyError };
+  }
+
+  #isAdmin(presented: string | undefined, right: Right): boolean {
+    if (isSame(presented, this.#generated?.text ?? this.#config.token)) return true;
+    return right === 'reload' && presented !== undefined && isSame(presented, this.#nextToken());
   }
 
   #checkGuest(

@@ -62,7 +62,7 @@ export function parseAdminAccess(
     ...(values.content as { admin: object }).admin,
     ...(token === undefined ? {} : { token }),
   });
-  if (values.errors.length > 0 || !parsed.success || (needsPort && parsed.data.listen.port === 0)) {
+  if (values.errors.length > 0 || !parsed.success || lacksPort(parsed.data.listen, needsPort)) {
     return { ok: false, problem: sectionProblem(source, values.errors) };
   }
   const { listen: bound, token: secret } = parsed.data;
@@ -73,6 +73,10 @@ export function parseAdminAccess(
       secret === undefined ? undefined : resolver.secret(['admin', 'token'], secret)?.toString(),
     tokenProblem: source.problems(resolver.errors)[0],
   };
+}
+
+function lacksPort({ port }: { readonly port: number }, needsPort: boolean): boolean {
+  return needsPort && port === 0;
 }
 
 function syntaxProblem(source: YamlSource, text: string): Problem | undefined {

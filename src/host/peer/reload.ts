@@ -200,13 +200,16 @@ export class Reload implements ConfigSource {
     const { config, core, gossip } = this.#parts;
     const changed = differentKeys(config, next).filter((key) => isLiveChange(key, config, next));
     const { address } = config.admin.listen;
-    const open = `admin.token is missing, but the admin server still listens on ${address}; keep the token until you have restarted the peer`;
-    const faults = await Promise.all([
-      changed.includes('stamps.keys') ? core.stampRotation.faults(next.stamps.keys) : [],
-      changed.includes('gossip.keys') ? gossip.keyFaults(next.gossip.keys) : [],
-      changed.includes('application.store') ? loginFaults(next) : [],
-      next.admin.token === undefined && !isLoopback(address) ? [open] : [],
-    ]);
+    if (next.admin.token === undefined && !isLoopback(address))
+      return [
+        `admin.token is missing, but the admin server still listens on ${address}; keep the token until you have restarted the peer`,
+      ];
+    const checks: Readonly<Record<string, () => Promise<string[]>>> = {
+      'stamps.keys': () => core.stampRotation.faults(next.stamps.keys),
+      'gossip.keys': () => gossip.keyFaults(next.gossip.keys),
+      'application.store': () => loginFaults(next),
+    };
+    const faults = await Promise.all(changed.flatMap((key) => checks[key]?.() ?? []));
     return faults.flat();
   }
 

@@ -13,7 +13,7 @@ describe('the token that a reload would apply', () => {
   it('is read again only after a change, despite errors in other sections', (t) => {
     const yaml = 'wieght: 1\nadmin: { listen: { port: 0 }, token: { file: token } }';
     const folder = temporaryTree(t, { 'peer.yaml': yaml, token: former });
-    const readFile = t.mock.fn(machine.readFile);
+    const readFile = t.mock.fn(machine.readFile.bind(machine));
     const read = nextTokenReader(join(folder, 'peer.yaml'), { ...machine, readFile });
     assert.deepEqual([read(), read(), readFile.mock.callCount()], [former, former, 2]);
     writeFileSync(join(folder, 'token'), next);
