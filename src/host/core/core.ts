@@ -65,7 +65,6 @@ export class Core extends ClusterNode {
    * Updates the subsystems that cache configuration values, after a reload has changed the given configuration keys.
    */
   configChanged(keys: readonly string[]): void {
-    if (keys.includes('stamps.keys')) this.stampRotation.apply();
     this.sip.configChanged(keys);
     this.monitor.settings.configChanged();
     if (keys.some((key) => key === 'pools' || key.startsWith('http.'))) this.http.configChanged();

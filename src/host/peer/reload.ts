@@ -234,6 +234,8 @@ export class Reload implements ConfigSource {
   /** Notifies the subsystems that cache configuration values. */
   #notify(changed: readonly string[]): void {
     const parts = this.#parts;
+    // The features encrypt their data with the stamp keys, so these change first.
+    if (changed.includes('stamps.keys')) parts.core.stampRotation.apply();
     parts.hosted.reload(changed);
     parts.core.configChanged(changed);
     if (changed.includes('instances.overrides') || changed.includes('pools'))
