@@ -123,7 +123,7 @@ export const drainKeys = {
     .max(86_400_000)
     .default(32_000) // A drain's default quiet period is 64*T1, a SIP transaction's lifetime (RFC 3261 section 17).
     .describe(
-      "Quiet period of the drain before a shutdown: it lasts at least this long, and this long after the instance's last call and SIP request. A peer without an application may stop sooner, unless you raise this key.",
+      "Quiet period of the drain before a shutdown: it lasts at least this long, and this long after the instance's last call and SIP request. A peer without an application may stop sooner.",
     )
     .meta({ reloadable: true }),
   drainStreamsMs: z
