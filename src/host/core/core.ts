@@ -18,6 +18,7 @@ import { moduleOutlet } from './module-outlet.ts';
 import { Monitor, checkRecorders } from './monitor.ts';
 import { subscribePipeline } from './sip-messages.ts';
 import { SipProxy } from './sip-proxy.ts';
+import { StampRotation } from './stamp-rotation.ts';
 import type { World } from './world.ts';
 
 /*
@@ -45,6 +46,7 @@ export class Core extends ClusterNode {
   /** Searches the trace buffers of this peer. Undefined if tracing is off. */
   readonly trace: TraceResult | undefined;
   readonly monitor: Monitor;
+  readonly stampRotation: StampRotation = new StampRotation(this);
   readonly linkHandler: LinkHandler;
 
   constructor(config: Config, world: World) {
