@@ -32,9 +32,6 @@ type Ending = 'reset' | 'silent';
 /** The time after which the link to a peer that has stopped responding counts as down. */
 export const linkSilenceMs: number = linkLimits.keepaliveIntervalMs + linkLimits.keepaliveTimeoutMs;
 
-/** Matches the `transaction` field of a `history-row` notification. */
-const historyRow = /^h\w+,\w+,\w+$/u;
-
 export interface LinksOptions {
   readonly clock: Clock;
   readonly trace: Trace;
@@ -337,10 +334,8 @@ export class SimulatedLinks {
     const lost = (): void => {
       hop.fate = 'lost';
     };
-    // The frames of the tables and of the traffic history draw no random number, so that a seed gives the same calls
-    // however many there are.
-    const isPeriodic =
-      hop.word === 'tables' || (hop.word === 'note' && historyRow.test(hop.subject));
+    // The frames of the tables draw no random number, so that a seed gives the same calls however many there are.
+    const isPeriodic = hop.word === 'tables';
     const isSent = this.#carry(hop.from, hop.to, arrive, lost, isPeriodic ? 0.5 : undefined);
     if (!isSent) hop.fate = 'refused';
     return isSent;

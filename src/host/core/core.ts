@@ -144,7 +144,7 @@ export class Core extends ClusterNode {
     dispatcher.serve(traceRequest, (query) => answerTo(query, this.trace));
     dispatcher.serve(reportRequest, this.monitor.report);
     dispatcher.on('history-row', ({ process, row }) =>
-      this.monitor.historyCopies.add(process, row),
+      this.monitor.sharedHistory.set(process, row),
     );
   }
 

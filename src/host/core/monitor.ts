@@ -24,13 +24,14 @@ import { overviewLimits } from '../../observability/status/limits.ts';
 import { type Notice } from '../../observability/status/notice.ts';
 import type {
   BrokenLink,
+  CallCount,
   LocalKnowledge,
   PeerReport,
   ReportQuery,
   ShardReport,
 } from '../../observability/status/report.ts';
-import { HistoryCopies } from '../../observability/status/history-copies.ts';
-import { hostOf } from '../../cluster/tables/placement.ts';
+import { SharedHistory } from '../../observability/status/shared-history.ts';
+import { globalShard } from '../../cluster/tables/index.ts';
 import { StateLog, type Subject } from '../../observability/status/state-log.ts';
 import { TrafficLog } from '../../observability/status/traffic-log.ts';
 import { TrafficStates } from '../../observability/status/traffic-states.ts';
@@ -74,7 +75,7 @@ export function checkRecorders({ config, world, membership }: ClusterNode): Reco
 /** Records the traffic and the state changes that this process sees, and writes its report for the cluster overview. */
 export class Monitor {
   readonly settings: SettingsLog;
-  readonly historyCopies: HistoryCopies = new HistoryCopies();
+  readonly sharedHistory: SharedHistory;
   readonly #node: ClusterNode;
   readonly #recorders: readonly Feature[];
   readonly #site: SiteMonitor;
@@ -87,26 +88,28 @@ export class Monitor {
   readonly #startedMs: number;
   #facts: ProcessFacts = { version: 'unknown', notices: () => [] };
   /** The start of the current sample as Unix time, in units of `sampleMs`. All peers sample at the same moments. */
-  #sample: number;
+  #sample = 0;
   #seenView: ClusterView | undefined;
   #seenStateDigest: string | undefined;
 
   constructor(node: ClusterNode, features: readonly Feature[]) {
     const { clock } = node.world;
     this.#node = node;
+    this.sharedHistory = new SharedHistory(node.tables, node.world.counters);
     this.#site = new SiteMonitor(node);
     this.#recorders = [this.#site, ...features];
     this.settings = new SettingsLog(() => sharedDigests(shownConfig(node.config)), clock.now);
     this.#startedMs = clock.now();
     this.#traffic = new TrafficLog(clock.now());
     this.#trunkTraffic = new TrafficLog(clock.now());
-    this.#sample = Math.floor(clock.unixMs() / sampleMs);
     this.#timer = new Timer(clock, () => this.#tick());
   }
 
   start(facts: ProcessFacts): void {
+    const { clock } = this.#node.world;
     this.#facts = facts;
-    this.#timer.set(this.#node.world.clock.now());
+    this.#sample = Math.floor(clock.unixMs() / sampleMs);
+    this.#timer.set(clock.now());
     this.#site.paths.start();
   }
 
@@ -185,7 +188,7 @@ export class Monitor {
       ...(hasHistory
         ? {
             history: this.#traffic.history,
-            copiedHistory: this.historyCopies.rows,
+            copiedHistory: this.sharedHistory.rows,
             trafficChanges: this.#trafficStates.changes,
           }
         : {}),
@@ -216,7 +219,7 @@ export class Monitor {
   }
 
   #tick(): void {
-    const { affinity, view, world } = this.#node;
+    const { affinity, config, view, world } = this.#node;
     const { clock, counters } = world;
     const [nowMs, unixMs] = [clock.now(), clock.unixMs()];
     this.#timer.set(nowMs + tickMs - (unixMs % tickMs));
@@ -225,30 +228,27 @@ export class Monitor {
     const sample = Math.floor(unixMs / sampleMs);
     if (sample === this.#sample) return;
     const step = Math.floor((this.#sample * sampleMs) / historyStepMs);
-    const calls = this.calls().reduce((sum, [, count]) => sum + count, 0);
+    // A process that has been paused must not add its present calls to an earlier interval.
+    const endsStep = Math.floor(unixMs / tickMs) * tickMs === (step + 1) * historyStepMs;
     this.#sample = sample;
     this.#traffic.read(counters.requests.all(nowMs));
-    this.#traffic.endSample(step, calls, nowMs);
-    this.#copyHistory();
+    this.#traffic.endSample(step, nowMs, endsStep ? this.#callCount() : undefined);
+    this.sharedHistory.set(config.name, this.#traffic.history.at(-1)!);
     this.#trunkTraffic.read(counters.requests.ofTrunks.all(nowMs));
-    this.#trunkTraffic.endSample(step, 0, nowMs);
+    this.#trunkTraffic.endSample(step, nowMs);
     this.#judgeTraffic(nowMs, unixMs);
     this.#splitKeys.scan(affinity.keyOverrides.holds, view(), nowMs);
     for (const recorder of this.#recorders) recorder.sample?.(nowMs);
   }
 
-  /** Sends the latest row to the next peer by name. An idle process sends nothing. */
-  #copyHistory(): void {
-    const { config, membership, messenger, world } = this.#node;
-    const row = this.#traffic.history.at(-1)!;
-    if (row.slice(1).every((count) => count === 0)) return;
-    const others = livingPeers(membership.members())
-      .map(({ name }) => name)
-      .filter((name) => hostOf(name) !== hostOf(config.name) && world.links.isUp(name))
-      .sort();
-    const next = others.find((name) => name > config.name) ?? others[0];
-    if (next !== undefined)
-      messenger.notify(next, { kind: 'history-row', process: config.name, row }, true);
+  #callCount(): CallCount {
+    const { tables } = this.#node;
+    const counts = this.calls();
+    const isCaughtUp = counts.every(([instance]) => tables.isCaughtUp(instance));
+    return {
+      calls: counts.reduce((sum, [, calls]) => sum + calls, 0),
+      processes: isCaughtUp ? tables.keepersOf(globalShard).length : 0,
+    };
   }
 
   #judgeTraffic(nowMs: number, unixMs: number): void {

@@ -10,6 +10,10 @@ export const overviewLimits = {
   longWindowMs: 120_000,
   historyStepMs: 10_000,
   historyMs: 900_000,
+  /** The number of history rows that one process keeps for the cluster. It normally has about 270. */
+  sharedRowsMax: 10_000,
+  /** The longest time for which the history repeats the last complete count of calls in place of incomplete ones. */
+  repeatedCallsMsMax: 60_000,
   /** The number of most recent events that a peer keeps. */
   eventsMax: 100,
   /** The number of oldest calls that are listed for a draining instance. */

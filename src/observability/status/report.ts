@@ -13,7 +13,7 @@ import type { OwnErrors, RequestKind, TallyRow } from './tally.ts';
  * No peer sees the whole cluster's traffic: each one counts the requests that enter there, and checks the servers that
  * it delivers to. Each process therefore keeps a short record of its own counters (`traffic-log.ts`) and of state
  * changes (`state-log.ts`), on a timer and outside the path of messages. The peer that an operator asks collects a
- * report from every process and combines them (`compose.ts`). Peers send nothing unless they are asked.
+ * report from every process and combines them (`compose.ts`). Only the rows of the history are sent unasked.
  */
 
 /** The requests to one instance within the window. `earlier-calls` covers `overviewLimits.longWindowMs` instead. */
@@ -24,7 +24,10 @@ export type TrafficRow = readonly [
   own: OwnErrors,
 ];
 
-/** One interval of a process's history. `step` is the Unix time of its start, in units of `historyStepMs`. */
+/**
+ * One interval of a process's history. `step` is the Unix time of its start, in units of `historyStepMs`. `calls` and
+ * `processes` are a {@link CallCount}. The previous release omits `processes`.
+ */
 export type HistoryRow = readonly [
   step: number,
   calls: number,
@@ -32,9 +35,17 @@ export type HistoryRow = readonly [
   errors: number,
   timed: number,
   totalMs: number,
+  processes?: number,
 ];
 
-/** One interval of another process's history; see `history-copies.ts`. */
+/** One process's part of the cluster's calls at the last moment of an interval. */
+export interface CallCount {
+  readonly calls: number;
+  /** The number of processes among which this one sees the calls divided, or 0 if it cannot count its part. */
+  readonly processes: number;
+}
+
+/** One interval of any process's history; see `shared-history.ts`. */
 export type CopiedRow = readonly [process: string, row: HistoryRow];
 
 export interface RecordedEvent {

@@ -250,7 +250,7 @@ const floating = z.object({
 
 const historyPoint = z.object({
   atUnixMs: count.describe('end of the interval'),
-  calls: count,
+  calls: count.describe('active calls at that moment; during a failover, the last complete count'),
   requestsPerSecond: traffic.shape.requestsPerSecond,
   errorsPerSecond: z.number().min(0),
   responseMs: traffic.shape.responseMs,

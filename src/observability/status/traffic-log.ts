@@ -1,6 +1,6 @@
 import type { InstanceStats } from '../../base/response-stats.ts';
 import { overviewLimits } from './limits.ts';
-import type { HistoryRow, PeerReport, TrafficRow } from './report.ts';
+import type { CallCount, HistoryRow, PeerReport, TrafficRow } from './report.ts';
 import { requestKinds, Tally, type RequestKind } from './tally.ts';
 
 const { windowMs, longWindowMs, historyStepMs, historyMs, failedRatio } = overviewLimits;
@@ -14,6 +14,7 @@ interface Sample {
 type TrafficReport = Pick<PeerReport, 'spanMs' | 'traffic' | 'failingForMs' | 'slowForMs'>;
 
 const noRequests = new Tally();
+const uncounted: CallCount = { calls: 0, processes: 0 };
 
 /** Turns the ever-growing request counters of one process into recent traffic and a history of totals. */
 export class TrafficLog {
@@ -51,9 +52,10 @@ export class TrafficLog {
    * Ends the current sample and adds it to the history.
    *
    * @param step the interval of the history to which the sample belongs
-   * @param calls the number of active calls
+   * @param count the active calls, if the sample ends that interval
    */
-  endSample(step: number, calls: number, nowMs: number): void {
+  endSample(step: number, nowMs: number, count = uncounted): void {
+    const { calls, processes } = count;
     const sample = this.#samples.at(-1)!;
     const last = this.#history.at(-1);
     let [, , requests, errors, timed, totalMs] = last?.[0] === step ? last : [0, 0, 0, 0, 0, 0];
@@ -67,7 +69,10 @@ export class TrafficLog {
       }
     }
     const kept = this.#history.filter(([at]) => at < step && at > step - historyMs / historyStepMs);
-    this.#history = [...kept, [step, calls, requests, errors, timed, Math.round(totalMs)]];
+    this.#history = [
+      ...kept,
+      [step, calls, requests, errors, timed, Math.round(totalMs), processes],
+    ];
     this.#trackTrouble(sample);
     const recent = this.#samples.filter(({ startMs }) => nowMs - startMs < longWindowMs);
     this.#samples = [...recent, newSample(nowMs)];

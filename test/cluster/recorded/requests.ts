@@ -31,7 +31,11 @@ const laterReport: Partial<PeerReport> = {
       users: [[5_000, 'k2m4']],
     },
   ],
-  copiedHistory: [['p3', [180_000_000, 23, 10, 1, 9, 100]]],
+  history: [[180_000_001, 23, 10, 1, 9, 100, 3]],
+  copiedHistory: [
+    ['p3', [180_000_000, 23, 10, 1, 9, 100]],
+    ['p3', [180_000_001, 23, 10, 1, 9, 100, 3]],
+  ],
   absentSeeds: [{ seed: '10.0.0.3:7946', name: 'p3', forMs: 12_000 }],
   floating: {
     addresses: [

@@ -60,6 +60,13 @@ function calls(seed: number, watch: Watch): void {
   clock.run(1_000);
 }
 
+function trafficHistory(seed: number, watch: Watch): void {
+  const { cluster } = siteOf(seed, {});
+  watch(cluster);
+  cluster.peer('p1').core.monitor.sharedHistory.set('p1', [170_000_000, 23, 10, 1, 9, 100, 3]);
+  cluster.clock.run(1_000);
+}
+
 /** A server answers with another protocol than it was offered, and the call then loses its engine. */
 function media(seed: number, watch: Watch): void {
   const site = siteOf(seed, { engines: 2 });
@@ -361,6 +368,7 @@ export function writtenEntries(seed: number, level: number): WireEntry[] {
     rampUp,
     unlistedServers,
     absence,
+    trafficHistory,
   ])
     script(seed, watch);
   return entries;

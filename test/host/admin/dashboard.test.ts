@@ -452,3 +452,20 @@ describe('what the dashboard is made of', () => {
     assert.doesNotMatch(text, /<script>/);
   });
 });
+
+describe('the figure of active calls', () => {
+  const figureOf = (changes: Partial<Overview>): string =>
+    /<p class="figure">(.*)<\/p>/u
+      .exec(livePart(overviewWith(changes), false).text)![1]!
+      .replace(/<.*?>/gu, '');
+
+  it('is marked as incomplete while an instance has no count', () => {
+    const instances = [instanceWith({}), instanceWith({ name: 'peer-2', calls: null })];
+    assert.equal(figureOf({ instances }), '≥ 7 incomplete; 2 HTTP connections');
+  });
+
+  it('names one connection in the singular', () => {
+    const totals = { ...overviewWith().totals, connections: 1 };
+    assert.equal(figureOf({ totals }), '7 1 HTTP connection');
+  });
+});

@@ -368,7 +368,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Checks of drafts at one peer', `${trialLimits.timeShare * 100} % of the time, and ${count(trialLimits.queuedMax)} queued`, 'The request gets 429.', 'admin_requests{trial_queue}'],
     ["Wait for a peer's report to `status` and the dashboard", time(overviewLimits.reportTimeoutMs), "The overview lacks that peer's figures.", 'overview_reports{unanswered}'],
     ['Size of that report', bytes(overviewLimits.reportBytesMax), "The overview lacks that peer's figures.", 'overview_reports{unanswered}'],
-    ['History of the overview', `${time(overviewLimits.historyMs)}, and ${count(overviewLimits.eventsMax)} events`, 'The oldest figures and events disappear.'],
+    ['History of the overview', `${time(overviewLimits.historyMs)}, ${count(overviewLimits.sharedRowsMax)} rows at one peer, and ${count(overviewLimits.eventsMax)} events`, 'The oldest figures and events disappear.', 'shared_tables{traffic-history-full}'],
     ['Calls between servers whose credentials the status judges', `${count(hopLimits.hopsMax)} for each process, for ${time(hopLimits.hopsKeptMs)}`, 'The oldest call is forgotten, so a healthy server may be shown as failing too.', 'overview_hops{evicted}'],
     ['Ports of one peer that other hosts probe', count(pathLimits.portsMax), 'Only the first listeners of the configuration are probed.'],
     ['Moves of the floating addresses that a peer keeps', count(floatingLimits.floatingMovesMax), 'The oldest move disappears.'],

@@ -26,8 +26,7 @@ export function charts(overview: Overview): Html {
   const all: readonly Chart[] = [
     {
       title: 'Active calls',
-      figure: amount(totals.calls),
-      note: `${totals.calls === null ? 'not counted; ' : ''}${amount(totals.connections)} HTTP connections`,
+      ...callsText(overview),
       unit: '',
       colour: 'accent',
       valueOf: ({ calls }) => (totals.calls === null ? null : calls),
@@ -60,6 +59,15 @@ export function charts(overview: Overview): Html {
     },
   ];
   return markup`<div class="charts">${all.map((chart) => card(chart, overview))}</div>`;
+}
+
+/** The total lacks the calls of an instance whose peer has just failed, so it is then shown as a lower bound. */
+function callsText({ totals, instances }: Overview): Pick<Chart, 'figure' | 'note'> {
+  const figure = amount(totals.calls);
+  const note = `${amount(totals.connections)} HTTP ${totals.connections === 1 ? 'connection' : 'connections'}`;
+  if (totals.calls === null) return { figure, note: `not counted; ${note}` };
+  const isComplete = instances.every(({ calls }) => calls !== null);
+  return isComplete ? { figure, note } : { figure: `≥ ${figure}`, note: `incomplete; ${note}` };
 }
 
 function card(chart: Chart, { history, atUnixMs }: Overview): Html {

@@ -14,7 +14,7 @@ export const clusterCounters: CounterTexts = {
     changed merged not-caught-up entries-full bytes-full clock-full too-large malformed other-format
     too-many-entries`,
   shared_tables: `Events of the tables that peers share: differences that a comparison found and repaired, frames that a link did not accept, copies that a neighbour did not complete in time, and evictions.
-    repair unsent copy-timeout history-full session-ids-full flows-full absences-full ramp-ups-full tombstones-full`,
+    repair unsent copy-timeout history-full session-ids-full flows-full absences-full ramp-ups-full traffic-history-full tombstones-full`,
   descriptor_limit: `Connections that were rejected or not opened because the file descriptor limit was reached.
     client outgoing`,
   discovery_dns_polls: `DNS polls for peer discovery, by result.
