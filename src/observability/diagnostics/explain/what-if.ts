@@ -24,8 +24,10 @@ export async function whatIfOutcomes(
 ): Promise<Pick<Explanation, 'ifDraining' | 'ifGone'>> {
   if (outcome.kind !== 'instance') return {};
   const draining = whenDraining(view, outcome.instance);
-  const gone = whenGone(draining, outcome.instance);
-  return { ifDraining: (await decide(draining)).outcome, ifGone: (await decide(gone)).outcome };
+  const ifGone = (await decide(whenGone(draining, outcome.instance))).outcome;
+  // A draining server keeps its calls and their routing keys, but a module hands them over as if it had failed.
+  const handsOver = view.instances.get(outcome.instance)?.sessions === 'module';
+  return { ifDraining: handsOver ? ifGone : (await decide(draining)).outcome, ifGone };
 }
 
 /** Returns a view in which the instance is draining: it is on no ring, but keeps its existing sessions. */
