@@ -254,6 +254,9 @@ describe('trying a draft of the rules', () => {
     await press('Apply to all peers');
     await page.getByRole('alert').getByText('The draft was not applied').waitFor();
     assert.match(await page.locator('.conflict del').innerText(), /theirs.*<img>/);
+    assert.equal(await page.getByText('No errors or warnings').count(), 0);
+    const shown = (await page.locator('.conflict del').boundingBox())!;
+    assert.ok(shown.y + shown.height <= page.viewportSize()!.height);
     assert.equal((await inForceAt(one)).running, theirs);
     await changeTo(mine, 'Replace the changed rules');
 

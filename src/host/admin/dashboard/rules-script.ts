@@ -155,7 +155,7 @@ async function submit(button) {
   submissions++;
   const body = new URLSearchParams(new FormData(button.form, button));
   try {
-    const [card, rejection] = await fetchParts({ tab: 'rules' }, body, ['in-force', 'rejection']);
+    const [card, rejection, findings] = await fetchParts({ tab: 'rules' }, body, ['in-force', 'rejection', 'findings']);
     const { applied } = card.firstElementChild.dataset;
     // What was typed meanwhile builds on the applied draft.
     if (applied && button.form === form) {
@@ -164,12 +164,15 @@ async function submit(button) {
     }
     showInForce(card);
     showPart(rejection);
+    if (findings.querySelector('.conflict')) showPart(findings);
     changed();
   } catch (error) {
     const text = 'The peer has not confirmed the change: ' + causeOf(error) + '. Look at the rules in force at another peer.';
     byId('rejection').replaceChildren(callout('critical', text));
   }
   submissions++;
+  // The conflict explains the rejection above it, so both must be on the screen.
+  if (byId('rejection').hasChildNodes()) form.querySelector('.conflict')?.scrollIntoView({ block: 'nearest' });
   byId(byId('rejection').hasChildNodes() ? 'rejection' : 'in-force').scrollIntoView({ block: 'nearest' });
 }
 

@@ -20,7 +20,7 @@ type Tone = 'ok' | 'warning' | 'critical' | 'neutral';
  * Renders the result of trying a draft.
  *
  * @param result the trial, or the reasons why there is none
- * @param conflict is shown below the findings if the draft is outdated
+ * @param conflict is shown above the findings if the draft is outdated
  */
 export function trialParts(
   result: Trial | readonly string[],
@@ -28,10 +28,10 @@ export function trialParts(
 ): TrialParts {
   const isTried = 'errors' in result;
   const findings = isTried
-    ? findingList(result)
+    ? (findingList(result) ?? (conflict ? undefined : callout('ok', 'No errors or warnings.')))
     : result.map((reason) => callout('warning', `Not checked: ${reason}.`));
   return {
-    findings: markup`<div id="findings" aria-live="polite">${findings}${conflict}</div>`,
+    findings: markup`<div id="findings" aria-live="polite">${conflict}${findings}</div>`,
     routes: markup`<div id="routes">${isTried ? routeList(result) : undefined}</div>`,
   };
 }
@@ -44,8 +44,8 @@ function lineLink(line: number, column = 1): Html {
   return markup`<a href="#draft" data-line="${line}" data-column="${column}">line ${line}</a>`;
 }
 
-function findingList({ errors, warnings }: Trial): Html {
-  if (errors.length + warnings.length === 0) return callout('ok', 'No errors or warnings.');
+function findingList({ errors, warnings }: Trial): Html | undefined {
+  if (errors.length + warnings.length === 0) return undefined;
   const item = (tone: Tone, word: string, { line, column, text }: Finding): Html =>
     markup`<li class="callout ${tone}"><b>${word}${line === 0 ? undefined : markup` at ${lineLink(line, column)}`}:</b> ${text}</li>`;
   return markup`<ul>
