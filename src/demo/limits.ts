@@ -12,6 +12,8 @@ export const demoLimits = {
   heartbeatMs: 5_000,
   /** The mean pause before a page reconnects. */
   reconnectMs: 1_000,
+  /** The time for which a button ignores the pointer after it has moved. It exceeds the pause within a double click. */
+  movedButtonMs: 700,
   /** The longest conference name that is shown. Longer names are truncated. */
   nameCharactersMax: 64,
   /** The delay between the 180 and the 200 of a call. */

@@ -8,6 +8,9 @@ import { demoLimits } from './limits.ts';
 export const pageScript = `
 const main = document.querySelector('main');
 const connection = document.querySelector('#connection');
+const failure = document.querySelector('#failure');
+const buttonTops = () => new Map([...main.querySelectorAll('button')].map((it) => [it, it.getBoundingClientRect().top]));
+let failedButton;
 
 // Makes the children of a node equal to those of another. A child with the same id, or else of the same kind, is kept.
 function patch(node, wanted) {
@@ -29,8 +32,11 @@ function patch(node, wanted) {
 }
 
 function show(html) {
-  const focused = document.activeElement;
+  const focused = document.activeElement, tops = buttonTops();
   patch(main, new DOMParser().parseFromString(html, 'text/html').body);
+  for (const [button, top] of buttonTops())
+    if (top !== tops.get(button)) button.animate({ opacity: [0.3, 0.6] }, ${demoLimits.movedButtonMs});
+  if (!failedButton?.isConnected) failure.textContent = '';
   // The focus must not pass to the button that hangs up another caller.
   if (!focused.isConnected) document.querySelector('#counts').focus({ preventScroll: true });
 }
@@ -59,12 +65,22 @@ function connect() {
   };
 }
 
+// A button is dimmed for a moment when its row shifts. A click on it was aimed at another caller, as the second of a double click is.
+main.addEventListener('click', (event) => {
+  const isPointer = event.detail > 0;
+  if (isPointer && event.target.closest('button')?.getAnimations().length) event.preventDefault();
+});
+
 main.addEventListener('submit', async (event) => {
   event.preventDefault();
-  const body = new URLSearchParams({ out: event.submitter.value });
+  const button = event.submitter;
+  failure.textContent = '';
+  const body = new URLSearchParams({ out: button.value });
   const request = { method: 'POST', body, headers: { Accept: 'application/json' } };
   const response = await fetch(location.href, request).catch(() => undefined);
-  if (!response?.ok) connection.textContent = 'The call was not hung up. Try again.';
+  if (response?.ok || !button.isConnected) return;
+  failedButton = button;
+  failure.textContent = 'The call of ' + button.closest('tr').cells[0].firstChild.data.trim() + ' was not hung up. Try again.';
 });
 
 connect();

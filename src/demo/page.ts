@@ -22,9 +22,8 @@ h1 { font-size: 1.6rem; margin: 0 0 .25rem; }
 a, .instance { color: var(--accent); font-weight: 600; }
 .soft { color: var(--soft); }
 .notice { border-left: 4px solid var(--accent); background: #8882; padding: .6rem 1rem; }
-#connection { position: fixed; inset: 0 0 auto; margin: 0; padding: .4rem 1.25rem; text-align: center;
-  background: #fde68a; color: #422006; }
-#connection:empty { padding: 0; }
+#messages { position: fixed; inset: 0 0 auto; z-index: 1; text-align: center; background: #fde68a; color: #422006; }
+#messages p { margin: 0; } #messages p:not(:empty) { padding: .4rem 1.25rem; }
 dl { display: grid; grid-template-columns: max-content 1fr; gap: .35rem 1.25rem; margin: 1.5rem 0; }
 dt { color: var(--soft); }
 dd { margin: 0; }
@@ -34,7 +33,6 @@ th, td { text-align: left; padding: .5rem 1rem .5rem 0; border-bottom: 1px solid
 th { color: var(--soft); font-weight: 500; }
 td:last-child { padding-right: 0; text-align: right; }
 time, button { white-space: nowrap; }
-@media (max-width: 30rem) { td time { white-space: normal; font-size: .75rem; } th, td { padding-right: .4rem; } }
 small { display: block; }
 caption { text-align: left; }
 input { margin: .25rem 0; box-sizing: border-box; max-width: 100%; }
@@ -42,6 +40,12 @@ input, button { font: inherit; padding: .35rem .7rem; border: 1px solid var(--li
 button { cursor: pointer; }
 td button { font-size: .875rem; padding: .15rem .6rem; }
 .first { background: var(--accent); border-color: var(--accent); color: var(--on-accent); }
+@media (pointer: coarse), (max-width: 30rem) { input, button { min-height: 2.75rem; } }
+@media (max-width: 30rem) {
+  table, caption, tbody { display: block; } thead { display: none; } td { padding: 0; border: 0; }
+  tbody tr { display: grid; grid-template-columns: 1fr auto; align-items: center; padding: .5rem 0; border-top: 1px solid var(--line); }
+  td:first-child { grid-column: 1 / -1; }
+}
 `;
 
 /** Renders the page of a conference. */
@@ -49,7 +53,7 @@ export function conferencePage(view: ConferenceView, dashboardUrl: string | unde
   const title = `Conference ${shownName(view.conference)}`;
   return page(
     title,
-    `<p id="connection" role="status"></p>
+    `<div id="messages"><p id="connection" role="status"></p><p id="failure" role="alert"></p></div>
 <h1>${escape(title)}</h1>
 <main>${conferenceState(view, dashboardUrl)}</main>
 <script type="module">${pageScript}</script>`,
@@ -121,15 +125,14 @@ export function errorPage(text: string, conference: string | undefined): string 
   );
 }
 
-/** Renders a notice for as long as the conference has calls that began on another instance, after a crash or a drain. */
+/** Renders a notice for as long as the conference has calls that have moved with it, after a crash or a drain. */
 function movedNotice({ instance, participants }: ConferenceView): string {
-  const origins = participants
-    .map(({ joinedAt = instance }) => joinedAt)
-    .filter((origin) => origin !== instance);
-  if (origins.length === 0) return '';
-  const from = escape([...new Set(origins)].join(' and '));
-  return `<p class="notice">This conference has moved from ${from} to ${escape(instance)}.
-${origins.length === 1 ? '1 call' : `${origins.length} calls`} stayed connected.</p>`;
+  const moved = participants.filter(({ hasMoved }) => hasMoved);
+  if (moved.length === 0) return '';
+  const origins = new Set(moved.map(({ joinedAt = instance }) => joinedAt));
+  const route = origins.has(instance) ? 'back' : `from ${[...origins].join(' and ')}`;
+  return `<p class="notice">This conference has moved ${escape(route)} to ${escape(instance)}.
+${moved.length === 1 ? '1 call' : `${moved.length} calls`} stayed connected.</p>`;
 }
 
 function rowOf({ id, from, callId, since, isCaller }: Participant): string {

@@ -23,6 +23,8 @@ export interface Participant extends Arrival {
   readonly uri: string;
   /** True if the participant dialled in, false if the conference called the participant. */
   readonly isCaller: boolean;
+  /** Set if the call was already connected when this instance took the conference over. */
+  readonly hasMoved?: true;
 }
 
 /**
@@ -42,6 +44,8 @@ export class Participants {
   readonly #openPages: OpenPages;
   /** The functions that cancel each local call's maximum-duration timer, by dialog id. */
   readonly #cancelEnds = new Map<string, () => void>();
+  /** The dialog ids of the calls that this instance has taken over. */
+  readonly #moved = new Set<string>();
 
   constructor(world: DemoWorld, instance: string, openPages: OpenPages) {
     this.#openPages = openPages;
@@ -52,7 +56,8 @@ export class Participants {
   of(session: Session): readonly Participant[] {
     return session.dialogs.flatMap(({ id, method, remoteUri: uri, isCaller }) => {
       const arrival = method === 'INVITE' ? session.get<Arrival>(id) : undefined;
-      return arrival === undefined ? [] : { id, uri, isCaller, ...arrival };
+      if (arrival === undefined) return [];
+      return { id, uri, isCaller, ...arrival, ...(this.#moved.has(id) && { hasMoved: true }) };
     });
   }
 
@@ -89,14 +94,18 @@ export class Participants {
   leave({ id, method, session }: Dialog): void {
     this.#cancelEnds.get(id)?.();
     this.#cancelEnds.delete(id);
+    this.#moved.delete(id);
     session.set(id, undefined);
     if (method === 'INVITE') this.#notifyAll(session);
   }
 
   /** Restarts the timers of a conference that this instance has taken over, because timers are not replicated. */
   resume(session: Session): void {
-    for (const dialog of session.dialogs)
-      if (dialog.method === 'INVITE') this.#scheduleHangUp(dialog);
+    for (const dialog of session.dialogs) {
+      if (dialog.method !== 'INVITE') continue;
+      this.#moved.add(dialog.id);
+      this.#scheduleHangUp(dialog);
+    }
   }
 
   /** Cancels all timers without hanging up. The calls continue at another instance. */
@@ -120,6 +129,7 @@ export class Participants {
     this.#cancelEnds.get(dialog.id)?.();
     const cancel = this.#world.schedule(leftMs, () => {
       this.#cancelEnds.delete(dialog.id);
+      this.#moved.delete(dialog.id);
       void dialog.end();
     });
     this.#cancelEnds.set(dialog.id, cancel);

@@ -82,13 +82,13 @@ describe('the page of a conference', () => {
     const caller = { id: '1', uri: 'sip:a@b', isCaller: true, callId: 'c', from: 'a', since: '' };
     const shown = { conference: '42', instance: 'b', visitors: 1, you: 'visitor-id' };
     const moved = [
-      { ...caller, joinedAt: '<a>' },
+      { ...caller, joinedAt: '<a>', hasMoved: true },
       { ...caller, joinedAt: 'b' },
-    ];
+    ] as const;
     const text = conferencePage({ ...shown, participants: moved }, 'http://127.0.0.1:7948/');
     assert.match(text, /moved from &#60;a&#62; to b\.\s1 call stayed connected/);
     assert.match(text, /<a href="http:\/\/127\.0\.0\.1:7948\/">/);
-    const calm = conferencePage({ ...shown, participants: [caller, moved[1]!] }, undefined);
+    const calm = conferencePage({ ...shown, participants: [caller, moved[1]] }, undefined);
     assert.doesNotMatch(calm, /has moved|dashboard|visitor-id/);
   });
 

@@ -49,4 +49,27 @@ it('the conference page follows calls, a drain and a crash in Chromium, and keep
     [await focused(), await page.getByRole('button').count(), loads],
     ['counts', 2, 0],
   );
+
+  // The message of a failed hang-up outlasts the next update.
+  await page.route(/conference/u, (route) => route.fulfill({ status: 502 }), { times: 1 });
+  await button('cy').press('Enter');
+  const failure = page.getByRole('alert').getByText(/sip:cy@.* was not hung up/u);
+  await failure.waitFor();
+  await callPhone('di');
+  await button('di').waitFor();
+  assert.equal(await failure.count(), 1);
+
+  // The second click of a double click meets the button of the next row. The page's animations are held for it.
+  await page.evaluate('Promise.all(document.getAnimations().map(({ finished }) => finished))');
+  const session = await page.context().newCDPSession(page);
+  await session.send('Animation.setPlaybackRate', { playbackRate: 0 });
+  await page.evaluate(`window.submits = 0; addEventListener('submit', () => submits++)`);
+  await button('ann').scrollIntoViewIfNeeded();
+  const { x, y, height } = (await button('ann').boundingBox())!;
+  assert.ok(height >= 44);
+  await page.mouse.click(x + 5, y + 5);
+  await button('ann').waitFor({ state: 'detached' });
+  const next = (await button('cy').boundingBox())!;
+  await page.mouse.click(next.x + 5, next.y + 5);
+  assert.equal(await page.evaluate('submits'), 1);
 });

@@ -1,0 +1,32 @@
+import assert from 'node:assert/strict';
+import { it } from 'node:test';
+import { conferenceState } from '../../src/demo/page.ts';
+import { Participants } from '../../src/demo/participants.ts';
+
+it('the conference page counts every call that has stayed connected through the latest move', () => {
+  const values = new Map<string, unknown>();
+  const dialogs: unknown[] = [];
+  const session = { dialogs, get: values.get.bind(values), set: values.set.bind(values) };
+  const world = { now: () => 0, schedule: () => () => undefined };
+  const [a, b] = ['a', 'b'].map(
+    (instance) => new Participants(world as never, instance, { changed: () => undefined } as never),
+  ) as [Participants, Participants];
+  const join = (at: Participants, count: number): void => {
+    for (let joined = 0; joined < count; joined++) {
+      dialogs.push({ id: String(dialogs.length), method: 'INVITE', session });
+      at.join(dialogs.at(-1) as never, 'call', '<sip:ann@example.com>');
+    }
+  };
+  const pageAt = (instance: string, at: Participants): string => {
+    const participants = at.of(session as never);
+    return conferenceState({ conference: '42', instance, participants, visitors: 1, you: '' }, '');
+  };
+
+  join(a, 5);
+  b.resume(session as never);
+  join(b, 2);
+  assert.match(pageAt('b', b), /moved from a to b\.\s5 calls stayed connected/u);
+  a.resume(session as never);
+  join(a, 1);
+  assert.match(pageAt('a', a), /moved back to a\.\s7 calls stayed connected/u);
+});
