@@ -106,6 +106,8 @@ export class Participants {
       this.#moved.add(dialog.id);
       this.#scheduleHangUp(dialog);
     }
+    // A page may have reconnected before this handler runs.
+    this.#openPages.changed(session);
   }
 
   /** Cancels all timers without hanging up. The calls continue at another instance. */

@@ -8,8 +8,9 @@ it('the conference page counts every call that has stayed connected through the 
   const dialogs: unknown[] = [];
   const session = { dialogs, get: values.get.bind(values), set: values.set.bind(values) };
   const world = { now: () => 0, schedule: () => () => undefined };
+  let updates = 0;
   const [a, b] = ['a', 'b'].map(
-    (instance) => new Participants(world as never, instance, { changed: () => undefined } as never),
+    (instance) => new Participants(world as never, instance, { changed: () => updates++ } as never),
   ) as [Participants, Participants];
   const join = (at: Participants, count: number): void => {
     for (let joined = 0; joined < count; joined++) {
@@ -23,7 +24,9 @@ it('the conference page counts every call that has stayed connected through the 
   };
 
   join(a, 5);
+  updates = 0;
   b.resume(session as never);
+  assert.equal(updates, 1);
   join(b, 2);
   assert.match(pageAt('b', b), /moved from a to b\.\s5 calls stayed connected/u);
   a.resume(session as never);

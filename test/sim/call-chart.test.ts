@@ -92,7 +92,7 @@ const layouts = {
     const site = await RoomSite.start();
     return new Chart(site.cluster, site.time, () => site.call('42'));
   },
-  async 'remote servers'(): Promise<Chart> {
+  'remote servers'(): Chart {
     const rig = new CallSite();
     const { cluster } = rig.site;
     return new Chart(cluster, new VirtualTime(cluster.clock), () => {
