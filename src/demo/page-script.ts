@@ -10,7 +10,9 @@ const main = document.querySelector('main');
 const connection = document.querySelector('#connection');
 const failure = document.querySelector('#failure');
 const buttonTops = () => new Map([...main.querySelectorAll('button')].map((it) => [it, it.getBoundingClientRect().top]));
-let failedButton;
+// An update replaces the rows whose order has changed, so a button is identified by its call.
+const buttonOf = (call) => [...main.querySelectorAll('button')].find(({ value }) => value === call);
+let failedCall;
 
 // Makes the children of a node equal to those of another. A child with the same id, or else of the same kind, is kept.
 function patch(node, wanted) {
@@ -36,9 +38,9 @@ function show(html) {
   patch(main, new DOMParser().parseFromString(html, 'text/html').body);
   for (const [button, top] of buttonTops())
     if (top !== tops.get(button)) button.animate({ opacity: [0.3, 0.6] }, ${demoLimits.movedButtonMs});
-  if (!failedButton?.isConnected) failure.textContent = '';
+  if (!buttonOf(failedCall)) failure.textContent = '';
   // The focus must not pass to the button that hangs up another caller.
-  if (!focused.isConnected) document.querySelector('#counts').focus({ preventScroll: true });
+  if (!focused.isConnected) (buttonOf(focused.value) ?? document.querySelector('#counts')).focus({ preventScroll: true });
 }
 
 function connect() {
@@ -78,8 +80,8 @@ main.addEventListener('submit', async (event) => {
   const body = new URLSearchParams({ out: button.value });
   const request = { method: 'POST', body, headers: { Accept: 'application/json' } };
   const response = await fetch(location.href, request).catch(() => undefined);
-  if (response?.ok || !button.isConnected) return;
-  failedButton = button;
+  if (response?.ok || !buttonOf(button.value)) return;
+  failedCall = button.value;
   failure.textContent = 'The call of ' + button.closest('tr').cells[0].firstChild.data.trim() + ' was not hung up. Try again.';
 });
 
