@@ -150,7 +150,7 @@ describe('closing a routing script', () => {
     const { closed, counters, part, prepare } = await hosted(t, 'return new Promise(() => {});');
     assert.deepEqual((await prepare('second'))(), ['rules.script']);
     assert.deepEqual(closed, []);
-    await part.service.stop();
+    await part.services[0]!.stop();
     assert.deepEqual(closed, ['first', 'second']);
     assert.equal(counters.get('script_faults', 'close'), 2);
   });

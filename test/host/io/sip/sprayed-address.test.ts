@@ -11,13 +11,18 @@ it("only the cluster's one public address counts as sprayed, and only on the loo
     lo: ['127.0.0.1', virtual, routed].map((address) => ({ address, internal: true })),
     eth0: [{ address: own, internal: false }],
   }));
-  const names = { 'one.example': [virtual], 'each.example': [routed, '198.51.100.12'] };
-  t.mock.method(dns, 'lookup', async (host) =>
-    (names[host] ?? [host]).map((address) => ({ address, family: 4 })),
+  const names: Record<string, string[]> = {
+    'one.example': [virtual],
+    'each.example': [routed, '198.51.100.12'],
+  };
+  t.mock.method(dns, 'lookup', (host: string) =>
+    Promise.resolve((names[host] ?? [host]).map((address) => ({ address, family: 4 }))),
   );
   syncBuiltinESMExports();
   const listeners = [virtual, routed, own, '127.0.0.1'].map((address) => ({ address }));
-  const sprayed = async (host) => [...(await sprayedAddresses(listeners, host && `${host}:5060`))];
+  const sprayed = async (host: string | undefined) => [
+    ...(await sprayedAddresses(listeners, host && `${host}:5060`)),
+  ];
   for (const host of [virtual, 'one.example']) assert.deepEqual(await sprayed(host), [virtual]);
   for (const host of ['each.example', own, '127.0.0.1', undefined])
     assert.deepEqual(await sprayed(host), []);
