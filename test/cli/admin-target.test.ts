@@ -115,7 +115,7 @@ describe('The admin server of a command', () => {
     const seen: string[] = [];
     const server = createServer(({ url, headers }, response) => {
       seen.push(`${headers.host} ${url} ${headers.authorization}`);
-      response.end('{}');
+      response.end('{"overruled":[]}');
     }).listen(0, '127.0.0.1');
     t.after(() => server.close());
     await once(server, 'listening');

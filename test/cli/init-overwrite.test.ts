@@ -281,7 +281,8 @@ describe('Other generated keys in the --settings of sailring init', () => {
   it('rotate the stamp key', async () => {
     const site = await siteOf(sprayed);
     writeFileSync(site.path('b/stamp-2.key'), 'k'.repeat(44));
-    await site.init('--overwrite', new ManualPage('operate/security.md').file('settings.yaml'));
+    const page = readFileSync(new URL('../../docs/operate/security.md', import.meta.url), 'utf8');
+    await site.init('--overwrite', /`(stamps: .*?)`/u.exec(page)![1]);
     await site.init('--overwrite');
     assert.deepEqual(
       site.config().stamps.keys.map(({ id }) => id),

@@ -9,9 +9,16 @@ import { WebSite } from '../../../sim/web-site.ts';
 function firstPeer(t: TestContext) {
   const instances = { list: [{ name: 's1', http: '10.0.2.1:8080' }] };
   const site = new WebSite({ workers: 2, config: () => ({ application: undefined, instances }) });
-  const { config, state, membership, world, life } = site.cluster.peer('p1').core;
+  const { config, state, membership, world, life, stamper } = site.cluster.peer('p1').core;
   const http = { listeners: [{ tls: { acme: ['example.com'] } }] };
-  const core = { config: { ...config, http, dataDir: 'data' }, state, membership, world, life };
+  const core = {
+    config: { ...config, http, dataDir: 'data' },
+    state,
+    membership,
+    world,
+    life,
+    stamper,
+  };
   const peer = new PeerAcme(core as never, acme.parse({}), () => undefined);
   t.after(() => {
     peer.stop();
