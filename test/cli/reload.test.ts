@@ -146,6 +146,7 @@ describe('a configuration that is read again', () => {
       /^applied: hep\.address, hep\.captureId, log\.level\nnot applied: weight has a runtime override; .* instance weight NAME default\n$/u,
     );
     assert.equal(await given.weight(), 7);
+    assert.equal((await given.ask('reload')).exitCode, 1);
     // An edit that adopts the override is in force.
     given.write('weight: 7');
     assert.equal((await given.ask('reload')).exitCode, 0);

@@ -109,6 +109,7 @@ export class Monitor {
     const { clock } = this.#node.world;
     this.#facts = facts;
     this.#sample = Math.floor(clock.unixMs() / sampleMs);
+    for (const recorder of this.#recorders) recorder.sample?.(clock.now());
     this.#timer.set(clock.now());
     this.#site.paths.start();
   }

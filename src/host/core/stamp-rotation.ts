@@ -11,7 +11,7 @@ import { rotationLimits } from './limits.ts';
 interface KeyUse {
   /** The signing key comes first. */
   readonly keys: readonly string[];
-  /** The times at which a reload has ended the signing with a key. */
+  /** The time until which each of the other keys may have signed. */
   readonly retiredUnixMs: Readonly<Record<string, number>>;
   readonly oldestCallUnixMs?: number;
 }
@@ -25,10 +25,14 @@ const keyUseRequest = new PeerRequest<null, KeyUse>(
 /** Checks and applies the changes of `stamps.keys` at a running peer. */
 export class StampRotation {
   readonly #node: ClusterNode;
-  #retiredUnixMs: KeyUse['retiredUnixMs'] = {};
+  #retiredUnixMs: KeyUse['retiredUnixMs'];
 
   constructor(node: ClusterNode) {
     this.#node = node;
+    // A key that only verifies may have signed until the former process ended.
+    const [, ...others] = node.config.stamps.keys;
+    const nowUnixMs = node.world.clock.unixMs();
+    this.#retiredUnixMs = Object.fromEntries(others.map((key) => [stampKeyDigest(key), nowUnixMs]));
     node.dispatcher.serve(keyUseRequest, () => this.#ownUse());
   }
 

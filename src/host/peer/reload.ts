@@ -85,6 +85,8 @@ export class Reload implements ConfigSource {
   readonly #parts: ReloadParts;
   readonly #ownHealth: Config['health'];
   #needsRestart: readonly string[] = [];
+  /** The edited keys that a runtime override keeps out. Each reload reports them, until that override ends. */
+  #overruledEdits: readonly string[] = [];
   #last: Promise<unknown> = Promise.resolve();
   /**
    * The reload that is queued behind the running reload. A new reload request cannot share the running reload, because
@@ -273,12 +275,13 @@ export class Reload implements ConfigSource {
     log.level = config.log.level;
     counters.count('reloads', 'taken');
     const warnings = [...fileWarnings, ...this.#poolWarnings()];
+    this.#overruledEdits = core.state
+      .overruled(this.#parts.rules.configuredText)
+      .filter((key) => changed.has(key) || this.#overruledEdits.includes(key));
     const report = {
       changed: [...changed].sort(),
       needsRestart: this.#restartKeys(),
-      overruled: core.state
-        .overruled(this.#parts.rules.configuredText)
-        .filter((key) => changed.has(key)),
+      overruled: this.#overruledEdits,
       warnings,
     };
     const isPartial = report.needsRestart.length > 0;

@@ -6,6 +6,7 @@ import { instanceNameOf } from '../../cluster/view/index.ts';
 import { canonicalHost } from '../config/address.ts';
 import { hasSipServers } from '../config/index.ts';
 import { maySendFromInternal } from '../config/sections/floating.ts';
+import { hasSeeds } from '../config/sections/gossip.ts';
 import type { Core } from '../core/core.ts';
 import { MonitoredSipServers, sipServerOptionsOf } from '../core/sip-servers.ts';
 import type { SipSockets } from '../core/world.ts';
@@ -30,6 +31,7 @@ export class SipIo {
   /** The SIP servers that the peer delivers to; undefined if the configuration allows for no such servers. */
   readonly upstream: MonitoredSipServers | undefined;
   readonly #core: Core;
+  #sprayedAddresses: ReadonlySet<string> = new Set();
   readonly #resolver: SipResolver;
   readonly #engines: EngineSockets;
   readonly #load: Backlog;
@@ -44,15 +46,10 @@ export class SipIo {
     this.#core = core;
     this.#load = new Backlog(sip.overload.eventLoopDelayMs, now);
     const floating = sip.floating && new FloatingAddresses(sip.floating);
-    let sprayed: ReadonlySet<string> = new Set();
-    void sprayedAddresses(sip.listeners, sip.publicAddress).then((found) => (sprayed = found));
-    // A single peer gets all packets for that address, and its carriers may allow no other one.
-    const hasOtherPeers = (): boolean =>
-      core.membership.members().some((member) => instanceNameOf(member) !== core.instance);
     const listeners = (this.listeners = new SipListeners({
       ...common,
       floating,
-      isSprayed: (address) => sprayed.has(canonicalHost(address)) && hasOtherPeers(),
+      isSprayed: (address) => this.#isSprayed(address),
       listeners: sip.listeners,
       ...(sip.publicAddress === undefined ? {} : { publicAddress: sip.publicAddress }),
       connections: sip.connections,
@@ -117,6 +114,14 @@ export class SipIo {
     };
   }
 
+  /** A single peer gets all packets for the sprayer's address, and its carriers may allow no other one. */
+  #isSprayed(address: string): boolean {
+    const { config, instance, life, membership } = this.#core;
+    if (!this.#sprayedAddresses.has(canonicalHost(address))) return false;
+    if (!life.hasJoined) return hasSeeds(config.gossip);
+    return membership.members().some((member) => instanceNameOf(member) !== instance);
+  }
+
   /** Looks up the DNS names in the sources of trunks, without which a carrier's first call would have an unknown source. */
   resolveSources(): Promise<void> {
     const { sources } = this.#core.features.trunks;
@@ -127,6 +132,7 @@ export class SipIo {
   async start(): Promise<void> {
     const { config, features, sip } = this.#core;
     if (config.application.kind === 'embedded') await this.upstream?.start();
+    this.#sprayedAddresses = await sprayedAddresses(config.sip.listeners, config.sip.publicAddress);
     await this.listeners.start();
     // A TLS terminator in front of a listener addresses its readiness probes to the socket's own address.
     const behindTls = this.listeners.bound

@@ -92,6 +92,7 @@ export class SipListeners {
       trunks: options.trunks,
       issued: options.issued,
       floating: options.floating,
+      isSprayed: options.isSprayed,
     };
     this.#routes = new ListenerRoutes(now);
     this.#table = new ConnectionTable(this.#context);

@@ -5,7 +5,7 @@ import { sprayerLimits } from './limits.ts';
 import { resetConnection } from '../reset-connection.ts';
 import { rejectSelfConnection } from '../self-connection.ts';
 import type { Rotation } from './rotation.ts';
-import { type Endpoint, sourceFor, type Target } from './target.ts';
+import type { Endpoint, Target } from './target.ts';
 
 /** Pipes each client connection to the next peer, preserving back-pressure and half-close. */
 export class StreamRelay {
@@ -70,7 +70,7 @@ export class StreamRelay {
 
   #tryPeer(client: Socket, target: Target, others: readonly Target[]): void {
     const { host, port }: Endpoint = target[this.#protocol];
-    const localAddress = sourceFor(client.remoteAddress, target.sip);
+    const localAddress = target.sourceFor(client);
     const upstream = connect({ host, port, localAddress, allowHalfOpen: true, noDelay: true });
     this.#track(upstream);
     upstream.setTimeout(sprayerLimits.connectTimeoutMs, () => upstream.destroy());

@@ -63,6 +63,11 @@ export class Target implements Candidate {
     return performance.now() - this.#returnedAtMs < sprayerLimits.joinMs;
   }
 
+  /** Returns the source address of a client's connection. A peer accepts a PROXY header only from the sprayer's own. */
+  sourceFor(client: Socket): string | undefined {
+    return this.#expectsProxyHeader ? undefined : sourceFor(client.remoteAddress, this.sip);
+  }
+
   /** Begins a connection to the peer with a header of PROXY protocol version 1, if the peer expects one. */
   introduce(upstream: Socket, client?: Socket): void {
     if (this.#expectsProxyHeader) upstream.write(`PROXY ${endpointsOf(client)}\r\n`);

@@ -107,9 +107,8 @@ class MissingAcks implements Recorder {
   constructor(sources: Sources) {
     const { counters, clock } = sources;
     this.#sources = sources;
-    // A missing ACK is counted long after its answer, so the answers need a longer window. Both ends of both
-    // windows are rounded to a sample.
-    const answersMs = longWindowMs + timeoutMs + 4 * sampleMs;
+    // A missing ACK is counted long after its answer, so the answers need a longer window.
+    const answersMs = longWindowMs + timeoutMs + 2 * sampleMs;
     this.#recentAnswers = new RecentCounts(
       ['answered'],
       () => this.#answerCount,

@@ -226,6 +226,17 @@ describe('SipListeners', () => {
     assert.equal(rig.counters.get('sip_received', 'udp'), 1);
   });
 
+  it("dial from their own address, unless it is a sprayer's", async (t) => {
+    const far = await listening(t, [listener({ transport: 'tcp' })]);
+    const target = { transport: 'TCP', address: v4, port: far.port(), serverName: '' } as const;
+    for (const isSprayed of [false, true]) {
+      const own = listener({ transport: 'tcp', address: '127.0.0.5' });
+      const rig = await listening(t, [own], { isSprayed: () => isSprayed });
+      rig.listeners.send(target, Buffer.from(text), unexpected);
+      assert.equal((await far.inbox.take()).arrival.address, isSprayed ? v4 : own.address);
+    }
+  });
+
   it('dial a target again once its connection is gone', async (t) => {
     const rig = await listening(t, [listener({ transport: 'tcp' })]);
     const far = await listening(t, [listener({ transport: 'tcp' })]);

@@ -62,7 +62,13 @@ const connections: SipConnectionsConfig = { idleMs: 660_000, lifetimeMs: 0, perS
 
 export type RigOptions = Pick<
   SipListenersOptions,
-  'limits' | 'publicAddress' | 'unlimitedSources' | 'trustedProxies' | 'trunks' | 'wentAway'
+  | 'limits'
+  | 'publicAddress'
+  | 'unlimitedSources'
+  | 'trustedProxies'
+  | 'trunks'
+  | 'wentAway'
+  | 'isSprayed'
 > & {
   readonly connections?: Partial<SipConnectionsConfig>;
 };

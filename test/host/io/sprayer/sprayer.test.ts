@@ -40,7 +40,7 @@ it('A target is down once it refuses new connections', async (t) => {
 it('A sprayer with the PROXY protocol names each client, and nobody for its health check', async (t) => {
   const received = new Set<string>();
   const server = createServer((socket) => {
-    let text = '';
+    let text = socket.remoteAddress === '127.0.0.1' ? '' : 'from another address: ';
     socket.on('data', (bytes) => received.add((text += bytes.toString())));
     socket.on('error', () => undefined);
   }).listen(0, '127.0.0.1');
