@@ -140,10 +140,16 @@ export function leadsToCluster(
 ): boolean {
   if (peer === name) return false;
   if (hasJoined || !others.some((other) => other.name === peer)) return true;
-  const hasOnlySiblingSeeds = gossip.seeds.every((seed) =>
-    others.some((other) => other.gossip === seed),
-  );
-  return hasOnlySiblingSeeds && !findsOthers(gossip.discovery);
+  return !seeksOtherPeers({ others, gossip });
+}
+
+/** Whether a process has discovery, or seeds besides the other worker processes of its peer. */
+export function seeksOtherPeers({
+  others = [],
+  gossip,
+}: Pick<Config, 'others' | 'gossip'>): boolean {
+  const isSibling = (seed: string): boolean => others.some((other) => other.gossip === seed);
+  return !gossip.seeds.every(isSibling) || findsOthers(gossip.discovery);
 }
 
 /** Returns whether other worker processes listen on the same client ports. */

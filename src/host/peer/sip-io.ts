@@ -4,9 +4,8 @@ import { formatHostPort } from '../../base/network.ts';
 import { Backlog } from '../../proxy/overload/backlog.ts';
 import { instanceNameOf } from '../../cluster/view/index.ts';
 import { canonicalHost } from '../config/address.ts';
-import { hasSipServers } from '../config/index.ts';
+import { hasSipServers, seeksOtherPeers } from '../config/index.ts';
 import { maySendFromInternal } from '../config/sections/floating.ts';
-import { hasSeeds } from '../config/sections/gossip.ts';
 import type { Core } from '../core/core.ts';
 import { MonitoredSipServers, sipServerOptionsOf } from '../core/sip-servers.ts';
 import type { SipSockets } from '../core/world.ts';
@@ -118,7 +117,7 @@ export class SipIo {
   #isSprayed(address: string): boolean {
     const { config, instance, life, membership } = this.#core;
     if (!this.#sprayedAddresses.has(canonicalHost(address))) return false;
-    if (!life.hasJoined) return hasSeeds(config.gossip);
+    if (!life.hasJoined) return seeksOtherPeers(config);
     return membership.members().some((member) => instanceNameOf(member) !== instance);
   }
 

@@ -234,6 +234,7 @@ describe('SipListeners', () => {
       const rig = await listening(t, [own], { isSprayed: () => isSprayed });
       rig.listeners.send(target, Buffer.from(text), unexpected);
       assert.equal((await far.inbox.take()).arrival.address, isSprayed ? v4 : own.address);
+      rig.nowMs += 60_000;
     }
   });
 
