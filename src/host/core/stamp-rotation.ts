@@ -8,7 +8,7 @@ import { keyChangeFaults } from './key-change.ts';
 import { rotationLimits } from './limits.ts';
 
 /** How one process uses its stamp keys. Each key is named by its digest. */
-interface KeyUse {
+export interface KeyUse {
   /** The signing key comes first. */
   readonly keys: readonly string[];
   /** The time until which each of the other keys may have signed. */
@@ -16,7 +16,7 @@ interface KeyUse {
   readonly oldestCallUnixMs?: number;
 }
 
-const keyUseRequest = new PeerRequest<null, KeyUse>(
+export const keyUseRequest: PeerRequest<null, KeyUse> = new PeerRequest<null, KeyUse>(
   'GET',
   '/stamp-keys',
   rotationLimits.replyBytesMax,

@@ -1,5 +1,6 @@
 import type { callsRequest } from '../../../src/cluster/calls/call-query.ts';
 import type { PeerRequest } from '../../../src/cluster/messages/index.ts';
+import type { keyUseRequest } from '../../../src/host/core/stamp-rotation.ts';
 import type { logReportsRequest } from '../../../src/observability/diagnostics/logs/sip-logs.ts';
 import type { PeerReport, reportRequest } from '../../../src/observability/status/report.ts';
 import type { pathRequest } from '../../../src/observability/diagnostics/paths/ports.ts';
@@ -163,6 +164,31 @@ const repairedReport = {
 /** A route in a report that marks a failover. */
 const failover = { atMs: 1_800_000_000_000, instance: 'p3', reason: 'fallback', isFailover: true };
 
+/** The members that say why a call has failed, and the filters that find it. */
+const stated = { reasonPhrase: 'Forbidden', reasonHeader: 'Q.850;cause=21', warning: '399 a "b"' };
+const atMs = 1_800_000_000_000;
+const outcome = { statuses: ['failed'], trunk: 'acme', sinceMs: 0, untilMs: atMs, nowMs: atMs };
+const failedHop = {
+  ...traced!.reply.hops[0],
+  trunk: 'acme',
+  reasonHeader: stated.reasonHeader,
+  answer: { status: 403, afterMs: 3, ...stated, isFailedOver: true },
+};
+const failedReport = {
+  ...logged,
+  request: { ...logged!.request, endReason: stated.reasonHeader },
+  responses: [{ atMs, status: 403, dialog: '', stated }],
+  failovers: [{ atMs, from: 'p2', status: 503, stated }],
+};
+const balancerReport: Partial<PeerReport> = {
+  isOutOfRotation: true,
+  missingAcks: {
+    answered: 12,
+    missing: { trunk: 5, 'private-address': 7 },
+    address: '10.0.0.1:5060',
+  },
+};
+
 const sessionData = {
   digest: '1HNeOiZeFu7gP1lxi5tdAw',
   name: 'room-7',
@@ -194,19 +220,37 @@ export const requests = {
   'GET /trace': [
     ...recorded['GET /trace'],
     { ...traced, reply: { ...traced!.reply, hops: [repairedHop, hiddenHop] } },
+    { content: { find: { outcome } }, reply: { filtered: [[-1_316_184_376, atMs]] } },
+    {
+      content: { tell: { calls: [], web: { outcome } } },
+      reply: { ...traced!.reply, hops: [failedHop] },
+    },
+  ],
+  'GET /stamp-keys': [
+    {
+      content: null,
+      reply: {
+        keys: ['T1PNoY', 'k2m4Zk'],
+        retiredUnixMs: { k2m4Zk: atMs },
+        oldestCallUnixMs: atMs,
+      },
+    },
   ],
   'POST /log-reports': [
     ...recorded['POST /log-reports'],
     { content: { log: 'calls', reports: [repairedReport] }, reply: true },
+    { content: { log: 'calls', reports: [failedReport] }, reply: true },
     { content: { log: 'calls', reports: [{ ...logged, login: 'acme' }] }, reply: true },
     { content: { log: 'calls', reports: [{ ...logged, routes: [failover] }] }, reply: true },
   ],
   'POST /report': [
     ...reports,
-    ...[laterReport, latestReport, moduleReport, roomReport, errorReport].map((members) => ({
-      ...reports[0],
-      reply: { ...reports[0]!.reply, ...members },
-    })),
+    ...[laterReport, latestReport, moduleReport, roomReport, errorReport, balancerReport].map(
+      (members) => ({
+        ...reports[0],
+        reply: { ...reports[0]!.reply, ...members },
+      }),
+    ),
   ],
   'POST /calls': ['list', 'check', 'forget'].map((action) => ({
     content: { action, ...filters, callId: call.callId },
@@ -245,6 +289,7 @@ export const requests = {
     reply: { owner: 'p1', server, downEngines: ['rtp-1'] },
   })),
 } as unknown as {
+  readonly 'GET /stamp-keys': Exchanges<typeof keyUseRequest>;
   readonly 'GET /testimony': Exchanges<typeof testimonyRequest>;
   readonly 'POST /catalog': Exchanges<typeof catalogRequest>;
   readonly 'POST /paths': Exchanges<typeof pathRequest>;
