@@ -54,11 +54,15 @@ export class Participants {
   }
 
   of(session: Session): readonly Participant[] {
-    return session.dialogs.flatMap(({ id, method, remoteUri: uri, isCaller }) => {
-      const arrival = method === 'INVITE' ? session.get<Arrival>(id) : undefined;
-      if (arrival === undefined) return [];
-      return { id, uri, isCaller, ...arrival, ...(this.#moved.has(id) && { hasMoved: true }) };
-    });
+    const all: Participant[] = session.dialogs.flatMap(
+      ({ id, method, remoteUri: uri, isCaller }) => {
+        const arrival = method === 'INVITE' ? session.get<Arrival>(id) : undefined;
+        if (arrival === undefined) return [];
+        return { id, uri, isCaller, ...arrival, ...(this.#moved.has(id) && { hasMoved: true }) };
+      },
+    );
+    // A takeover can change the order of the dialogs, and the rows of the page must keep their places.
+    return all.sort((one, other) => Date.parse(one.since) - Date.parse(other.since));
   }
 
   join(dialog: Dialog, callId: string, from: string): void {
