@@ -47,7 +47,8 @@ done
 if update 644 root sailring.service /etc/systemd/system/sailring.service; then systemctl daemon-reload; fi
 systemctl enable sailring
 # A reload keeps all calls. The journal lists the changed keys that need a restart.
-systemctl reload-or-restart sailring
+is_applied=true
+systemctl reload-or-restart sailring || is_applied=false
 
 if [ -f keepalived.conf ]; then
   systemctl enable keepalived
@@ -57,3 +58,5 @@ if [ -f keepalived.conf ]; then
     systemctl start keepalived
   fi
 fi
+
+$is_applied || fail 'the peer has not applied all of its files; "journalctl -u sailring -n 20" says why'

@@ -109,16 +109,17 @@ describe('the secrets of three peers', () => {
     await refuses('k2', 'k1 k2', /lacks the key "k1", which is still the first one at peer-2/u);
     await reloadAll('k2 k1');
     for (const name of ['BEKEY', 'BEROUTE']) assert.match(jar.get(name)!, /\.k2\./u);
-    await refuses('k2', 'k2', /lacks the key "k1", but calls .* are still active/u);
+    await refuses('k2', 'k2', /lacks the key "k1", but idle phones and browsers .*--force/u);
 
     const [oldest] = calls;
     for (const call of calls)
       assert.equal((await caller.within(call, 'BYE', first.sip.udp)).status, 200);
     calls = [];
     await everyoneWorks();
-    // The other peers learn of the ended calls with the next batch of changes.
-    await asked(async () => (await reload(0, 'k2', 'k2 k1')).exitCode === 0);
-    for (const at of [0, 1, 2]) assert.equal((await reload(at, 'k2')).exitCode, 0);
+    for (const at of [0, 1, 2]) {
+      const file = await editPeerFile(peers[at]!, sections(at, 'k2', newToken));
+      assert.equal((await run(['reload', '-c', file, '--force'])).exitCode, 0);
+    }
     await everyoneWorks();
     assert.equal((await caller.within(oldest!, 'INFO', first.sip.udp)).status, 403);
     assert.ok(await isWhole(newToken));

@@ -1,28 +1,73 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
+import { rotationLimits } from '../../src/host/core/limits.ts';
+import { needOf } from '../../src/host/core/stamp-rotation.ts';
 import { CallSite } from './call-site.ts';
 
-it('a stamp key stays until the calls from before a rolling restart have ended', async () => {
-  const keys = ['k2', 'k1'].map((id) => ({ id, secret: id.repeat(20) }));
-  const calls = new CallSite({ config: { stamps: { keys } } });
-  const { site } = calls;
-  const faultsOfRemoval = (): Promise<string[]> => {
-    const { config, stampRotation } = site.cluster.peer('p1').core;
-    const faults = stampRotation.faults(config.stamps.keys.slice(0, 1));
-    calls.run(3_000);
-    return faults;
-  };
-  const [call] = calls.place(1);
-  assert.deepEqual(await faultsOfRemoval(), []);
+const [k1, k2] = ['k1', 'k2'].map((id) => ({ id, secret: id.repeat(20) }));
 
-  for (const peer of ['p1', 'p2', 'p3']) {
-    site.killPeer(peer, 'process');
-    calls.run(5_000);
-    site.start(peer);
-    calls.run(10_000);
+/** Three peers that have both keys, of which `k1` signs. */
+class RotatingSite extends CallSite {
+  constructor() {
+    super({ config: { stamps: { keys: [k1!] } } });
+    this.setKeys(k1!, k2!);
   }
-  assert.match((await faultsOfRemoval()).join(), /lacks the key "k1", but calls/u);
+
+  setKeys(...keys: { id: string; secret: string }[]): void {
+    for (const name of ['p1', 'p2', 'p3']) {
+      const { config, stampRotation } = this.site.cluster.peer(name).core;
+      Object.assign(config.stamps, {
+        keys: keys.map(({ id, secret }) => ({ id, secret: Buffer.from(secret) })),
+      });
+      stampRotation.apply();
+    }
+    this.run(1_000);
+  }
+
+  /** Asks whether `p1` may remove its second key. */
+  async faultsOfRemoval(isForced = false): Promise<string> {
+    const { config, stampRotation } = this.site.cluster.peer('p1').core;
+    const faults = stampRotation.faults(config.stamps.keys.slice(0, 1), isForced);
+    this.run(3_000);
+    return (await faults).join();
+  }
+}
+
+it('a stamp key stays until the calls that it has signed have ended', async () => {
+  const calls = new RotatingSite();
+  const [call] = calls.place(1);
+  assert.equal(await calls.faultsOfRemoval(), '');
+  calls.setKeys(k2!, k1!);
+  calls.place(1);
+  assert.match(await calls.faultsOfRemoval(), /lacks the key "k1", but calls/u);
+  assert.equal(await calls.faultsOfRemoval(true), '');
   call!.caller.hangUp();
   calls.run(1_000);
-  assert.deepEqual(await faultsOfRemoval(), []);
+  assert.equal(await calls.faultsOfRemoval(), '');
+});
+
+it('a stamp key that has signed a registration stays', async () => {
+  const calls = new RotatingSite();
+  calls.phone.register('ann', () => {});
+  calls.run(1_000);
+  calls.setKeys(k2!, k1!);
+  assert.match(await calls.faultsOfRemoval(), /lacks the key "k1", but idle phones/u);
+});
+
+it('a peer that starts assumes that its second key has signed until then', async () => {
+  const calls = new CallSite({ config: { stamps: { keys: [k2!, k1!] } } });
+  const { config, stampRotation } = calls.site.cluster.peer('p1').core;
+  const faults = stampRotation.faults(config.stamps.keys.slice(0, 1));
+  calls.run(3_000);
+  assert.match((await faults).join(), /lacks the key "k1", but idle phones/u);
+});
+
+it('idle clients hold a stamp key for a day after the last peer has signed with it', () => {
+  const uses = [
+    { keys: ['new', 'old'], retiredUnixMs: { old: 1_000 }, lasting: ['old'] },
+    { keys: ['new', 'old'], retiredUnixMs: { old: 5_000 }, lasting: [] },
+  ];
+  const endUnixMs = 5_000 + rotationLimits.idleClientMs;
+  assert.match(needOf('old', uses, endUnixMs - 1)!, /keep it until 1970-01-02T00:00:05/u);
+  assert.equal(needOf('old', uses, endUnixMs), undefined);
 });

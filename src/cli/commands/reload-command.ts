@@ -12,13 +12,14 @@ export function addReload(program: Command, out: CliOutput, done: Done): void {
       'Makes one running peer reload its configuration file and the files that it refers to. If any of them is invalid, nothing changes and the exit code is 1. It is 1 too if a runtime override keeps an edit out. Changed keys that need a restart are listed. SIGHUP does the same, but reports only to the log.',
     );
   withAdminOptions(command)
+    .option('--force', 'remove a stamp key even if calls or sessions may need it')
     .addHelpText(
       'after',
       '\nExamples:\n  sailring reload\n  sailring reload -c peer.yaml\n  sailring reload --admin 192.0.2.11:7948 --token-file token',
     )
-    .action(async (options: AdminOptions) => {
+    .action(async (options: AdminOptions & { force?: true }) => {
       const client = new AdminClient(options, out);
-      const answer = await client.request('POST', '/reload');
+      const answer = await client.request('POST', options.force ? '/reload?force=true' : '/reload');
       if (answer === undefined) return done(1);
       const reloaded = answer.body as ApiBody<'Reloaded'>;
       client.print(answer, () => reloadedText(reloaded));

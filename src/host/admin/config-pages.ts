@@ -21,7 +21,8 @@ export interface ConfigSource {
   readonly logLevel: LogLevel;
   /** Overrides the log level until the next reload or restart. */
   setLogLevel(level: LogLevel): void;
-  reload(): Promise<ReloadOutcome>;
+  /** @param isForced whether to remove a stamp key even if calls or sessions may need it */
+  reload(isForced: boolean): Promise<ReloadOutcome>;
 }
 
 /** Returns the routes `GET /config`, `POST /reload`, `GET /log` and `PUT /log`. */
@@ -32,7 +33,7 @@ export function configPages(source: ConfigSource, audit: AuditLog): readonly Rou
       method: 'POST',
       path: '/reload',
       isForEach: true,
-      serve: ({ by }) => reload(source, audit, by),
+      serve: (request) => reload(source, audit, request),
     },
     { method: 'GET', path: '/log', serve: () => json(200, { level: source.logLevel }) },
     {
@@ -44,9 +45,14 @@ export function configPages(source: ConfigSource, audit: AuditLog): readonly Rou
   ];
 }
 
-async function reload(source: ConfigSource, audit: AuditLog, by: string): Promise<Answer> {
-  audit(`admin: reload requested by ${by}`);
-  const outcome = await source.reload();
+async function reload(
+  source: ConfigSource,
+  audit: AuditLog,
+  { by, query }: AdminRequest,
+): Promise<Answer> {
+  const isForced = query.get('force') === 'true';
+  audit(`admin: ${isForced ? 'forced ' : ''}reload requested by ${by}`);
+  const outcome = await source.reload(isForced);
   if (!outcome.isTaken) {
     const error =
       'the configuration is invalid and was not loaded; the previous one stays in effect';

@@ -26,8 +26,6 @@ export interface MemberAnswer {
 export interface KeySource {
   /** Returns this peer's gossip encryption keys, or undefined if gossip is not encrypted. */
   list(): readonly KeyDescription[] | undefined;
-  /** Returns the gossip encryption key with this id, if this peer has it installed. */
-  secretOf(id: string): Uint8Array | undefined;
   idOf(key: Uint8Array): string;
   /** Queries the gossip encryption keys of all members, including this peer. */
   ask(): Promise<MemberAnswers>;
@@ -37,7 +35,9 @@ export interface KeySource {
 
 interface ChangeRequest {
   readonly change: KeyChange;
-  readonly key: Uint8Array;
+  readonly id: string;
+  /** Is missing if the request names only the id. */
+  readonly key?: Uint8Array;
   /** Whether to change the gossip keys even if some members could then no longer decrypt gossip. */
   readonly isForced: boolean;
 }
@@ -90,9 +90,11 @@ class KeyPages {
     if (this.#source.list() === undefined) return plain;
     const submitted = this.#read(await request.body());
     if (typeof submitted === 'string') return json(400, { error: submitted });
-    const { change, key, isForced } = submitted;
-    const id = this.#source.idOf(key);
-    const obstacle = isForced ? undefined : await this.#obstacle(change, id);
+    const { change, id, isForced } = submitted;
+    const held = await this.#source.ask();
+    const key = submitted.key ?? this.#keyWithId(id, held);
+    if (key === undefined) return unknownKey(change, id, held);
+    const obstacle = isForced ? undefined : this.#obstacle(change, id, held);
     if (obstacle !== undefined) return json(409, { error: explained(change, id, obstacle) });
     this.#audit(`admin: ${change} of gossip key ${id} requested by ${request.by}`);
     const { answers, of } = await this.#source.change(change, key);
@@ -113,32 +115,27 @@ class KeyPages {
       return 'change must be install, use or remove';
     }
     if (force !== undefined && typeof force !== 'boolean') return 'force must be true or false';
-    const bytes = this.#keyOf(key, id);
-    if (typeof bytes === 'string') return bytes;
-    return { change: change as KeyChange, key: bytes, isForced: force === true };
-  }
-
-  #keyOf(key: unknown, id: unknown): Uint8Array | string {
-    if (typeof id === 'string') {
-      return (
-        this.#source.secretOf(id) ??
-        'this peer has no gossip key with that id; see "sailring keys list"'
-      );
-    }
+    const request = { change: change as KeyChange, isForced: force === true };
+    if (typeof id === 'string') return { ...request, id };
     const bytes = typeof key === 'string' ? Buffer.from(key, 'base64') : undefined;
     if (bytes === undefined || ![16, 24, 32].includes(bytes.length)) {
       return 'key must be 16, 24 or 32 bytes in base64, or id must name an installed key';
     }
-    return bytes;
+    return { ...request, id: this.#source.idOf(bytes), key: bytes };
+  }
+
+  #keyWithId(id: string, { answers }: MemberAnswers): Uint8Array | undefined {
+    return [...answers.values()]
+      .flatMap(({ keys }) => keys.map((key) => Buffer.from(key, 'base64')))
+      .find((key) => this.#source.idOf(key) === id);
   }
 
   /**
    * Checks that a change of the gossip encryption keys is safe. If one member encrypts with a key that the other
    * members lack, they cannot read its packets and declare it dead.
    */
-  async #obstacle(change: KeyChange, id: string): Promise<Obstacle | undefined> {
+  #obstacle(change: KeyChange, id: string, { answers, of }: MemberAnswers): Obstacle | undefined {
     if (change === 'install') return undefined;
-    const { answers, of } = await this.#source.ask();
     const members = [...answers].flatMap(([member, { keys }]) => {
       const ids = keys.map((key) => this.#source.idOf(Buffer.from(key, 'base64')));
       const isMet = change === 'use' ? ids.includes(id) : ids[0] !== id;
@@ -157,4 +154,13 @@ function explained(change: KeyChange, id: string, { members, silent }: Obstacle)
     members.length === 0 ? [] : [`these members ${state} key ${id}: ${members.join(', ')}`];
   const missing = silent === 0 ? [] : [`${silent} of the members did not report their keys`];
   return `${[...named, ...missing].join('; ')}; no key was changed`;
+}
+
+/** A key that no member has needs no removal, because a reload has done that already. */
+function unknownKey(change: KeyChange, id: string, { answers, of }: MemberAnswers): Answer {
+  if (change === 'remove' && answers.size === of)
+    return json(200, { change, id, isDone: true, members: [], silent: 0 });
+  const error =
+    'the members that responded have no gossip key with that id; see "sailring keys list"';
+  return json(400, { error });
 }

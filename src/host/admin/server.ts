@@ -239,7 +239,7 @@ export class AdminServer {
     const isDone = page.isForEach !== true || answer.status >= 300;
     if (isDone || others.length === 0 || !isFromClient(request)) return answer;
     const token = this.#config.token ?? formerToken;
-    const failures = await forwardToWorkers(others, page, token, await parsed.body());
+    const failures = await forwardToWorkers(others, request, token, await parsed.body());
     if (failures.length === 0) return answer;
     const error = `applied in this worker process, but failed in ${failures.join(', ')}`;
     this.#audit(`admin: ${page.path}: ${error}`);
@@ -329,7 +329,7 @@ function challengeTo({ headers: { accept = '' } }: IncomingMessage): string {
 }
 
 function rightFor({ method, url = '' }: IncomingMessage, pages: readonly Route[]): Right {
-  if (method === 'POST' && url === '/reload') return 'reload';
+  if (method === 'POST' && url.split('?', 1)[0] === '/reload') return 'reload';
   if (method !== 'GET' && method !== 'HEAD')
     return pages.some((page) => page.method === method && isForReaders(page)) ? 'read' : 'change';
   // Only the dashboard's overview is public, so a browser asks for the token when it opens another tab.
@@ -357,14 +357,14 @@ function isFromClient({ headers }: IncomingMessage): boolean {
  */
 async function forwardToWorkers(
   others: readonly OtherProcess[],
-  { method, path }: Route,
+  { method, url }: IncomingMessage,
   token: string | undefined,
   body: string,
 ): Promise<readonly string[]> {
   const forwarded = others.map(async ({ name, admin }) => {
     try {
-      const answer = await fetchAdmin(`http://${admin}${path}`, {
-        method,
+      const answer = await fetchAdmin(`http://${admin}${url}`, {
+        method: method!,
         headers: {
           [forwardedHeader]: '1',
           ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),

@@ -31,6 +31,8 @@ export const peerLimits = {
 export const rotationLimits = {
   /** The time for which a reload waits for the other peers to name their keys. */
   askMs: 2_000,
+  /** The time for which an idle phone or browser may come back with a stamp, after its key has stopped signing. */
+  idleClientMs: 86_400_000,
   /** The largest reply with a peer's keys. */
   replyBytesMax: 4_096,
 } as const;

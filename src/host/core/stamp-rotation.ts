@@ -13,6 +13,8 @@ export interface KeyUse {
   readonly keys: readonly string[];
   /** The time until which each of the other keys may have signed. */
   readonly retiredUnixMs: Readonly<Record<string, number>>;
+  /** Those of the other keys whose stamps may be in registrations or cookies. */
+  readonly lasting: readonly string[];
   readonly oldestCallUnixMs?: number;
 }
 
@@ -26,6 +28,7 @@ export const keyUseRequest: PeerRequest<null, KeyUse> = new PeerRequest<null, Ke
 export class StampRotation {
   readonly #node: ClusterNode;
   #retiredUnixMs: KeyUse['retiredUnixMs'];
+  #lasting: KeyUse['lasting'];
 
   constructor(node: ClusterNode) {
     this.#node = node;
@@ -33,12 +36,16 @@ export class StampRotation {
     const [, ...others] = node.config.stamps.keys;
     const nowUnixMs = node.world.clock.unixMs();
     this.#retiredUnixMs = Object.fromEntries(others.map((key) => [stampKeyDigest(key), nowUnixMs]));
+    this.#lasting = Object.keys(this.#retiredUnixMs);
     node.dispatcher.serve(keyUseRequest, () => this.#ownUse());
   }
 
-  /** Returns the reasons why the cluster would lose calls or sessions if this peer took these keys now. */
-  async faults(next: readonly StampKey[]): Promise<string[]> {
-    const { config, membership } = this.#node;
+  /**
+   * Returns the reasons why the cluster would lose calls or sessions if this peer took these keys now.
+   * @param isForced whether the operator gives up the calls and sessions that need a removed key
+   */
+  async faults(next: readonly StampKey[], isForced = false): Promise<string[]> {
+    const { config, membership, world } = this.#node;
     const named = (key: StampKey): { id: string; digest: string } => ({
       id: key.id,
       digest: stampKeyDigest(key),
@@ -60,25 +67,26 @@ export class StampRotation {
       return [
         `stamps.keys lacks the key "${signer!.id}" with its present secret, which signs the running calls and sessions; keep it, and add the new key with a new id`,
       ];
+    if (isForced) return [];
     const uses = [this.#ownUse(), ...others.values()];
-    const oldestUnixMs = Math.min(...uses.map((use) => use.oldestCallUnixMs ?? Infinity));
-    return removed
-      .filter(({ digest }) => uses.some((use) => oldestUnixMs <= (use.retiredUnixMs[digest] ?? -1)))
-      .map(
-        ({ id }) =>
-          `stamps.keys lacks the key "${id}", but calls from the time when it signed are still active; keep it until they have ended (see "sailring calls")`,
-      );
+    return removed.flatMap(({ id, digest }) => {
+      const need = needOf(digest, uses, world.clock.unixMs());
+      if (need === undefined) return [];
+      return `stamps.keys lacks the key "${id}", but ${need}; if the key has leaked, revoke it now with "sailring reload --force"`;
+    });
   }
 
   /** Must be called when the configuration has new keys. */
   apply(): void {
     const { config, stamper, world } = this.#node;
     const former = stamper.signerDigest;
+    const lasting = new Set([...this.#lasting, ...(stamper.hasLastingStamps ? [former] : [])]);
     stamper.setKeys(config.stamps.keys);
     const retired = { ...this.#retiredUnixMs, [former]: world.clock.unixMs() };
     this.#retiredUnixMs = Object.fromEntries(
       Object.entries(retired).filter(([digest]) => stamper.knows(digest)),
     );
+    this.#lasting = [...lasting].filter((digest) => stamper.knows(digest));
   }
 
   #ownUse(): KeyUse {
@@ -89,6 +97,7 @@ export class StampRotation {
     return {
       keys: config.stamps.keys.map(stampKeyDigest),
       retiredUnixMs: this.#retiredUnixMs,
+      lasting: this.#lasting,
       ...(beganUnixMs.length > 0 && { oldestCallUnixMs: Math.min(...beganUnixMs) }),
     };
   }
@@ -100,6 +109,22 @@ export class StampRotation {
       level >= featureLevels.stampKeyUse
         ? await keyUseRequest.ask(links, clock, name, null, rotationLimits.askMs)
         : undefined;
-    return reply ?? { keys: stampKey === undefined ? [] : [stampKey], retiredUnixMs: {} };
+    const keys = stampKey === undefined ? [] : [stampKey];
+    return reply ?? { keys, retiredUnixMs: {}, lasting: [] };
   }
+}
+
+/** Says who may still need a key that only verifies, and how long to keep it. */
+export function needOf(
+  digest: string,
+  uses: readonly KeyUse[],
+  nowUnixMs: number,
+): string | undefined {
+  const retiredUnixMs = Math.max(...uses.map((use) => use.retiredUnixMs[digest] ?? -Infinity));
+  const untilUnixMs = retiredUnixMs + rotationLimits.idleClientMs;
+  if (nowUnixMs < untilUnixMs && uses.some(({ lasting }) => lasting.includes(digest)))
+    return `idle phones and browsers may still have its stamps; keep it until ${new Date(untilUnixMs).toISOString()}`;
+  if (uses.some(({ oldestCallUnixMs = Infinity }) => oldestCallUnixMs <= retiredUnixMs))
+    return 'calls from the time when it signed are still active; keep it until they have ended (see "sailring calls")';
+  return undefined;
 }

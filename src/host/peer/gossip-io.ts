@@ -59,7 +59,6 @@ export class GossipIo {
     return {
       // The operator cannot rotate a key that was made from the member secret.
       list: () => (this.#core.config.gossip.keys.length > 0 ? this.agent?.keys?.list() : undefined),
-      secretOf: (id) => this.agent?.keys?.secretOf(id),
       idOf: keyId,
       ask: () => rotate({ kind: 'list' }),
       change: (kind, key) => rotate({ kind, key }),

@@ -93,6 +93,7 @@ export class Reload implements ConfigSource {
    * that may have read the file before the latest edit.
    */
   #next: Promise<ReloadOutcome> | undefined;
+  #isNextForced = false;
 
   constructor(parts: ReloadParts) {
     this.#parts = parts;
@@ -153,24 +154,26 @@ export class Reload implements ConfigSource {
   }
 
   /** Reloads the file and logs the outcome. The promise never rejects. */
-  reload(): Promise<ReloadOutcome> {
+  reload(isForced = false): Promise<ReloadOutcome> {
+    this.#isNextForced ||= isForced;
     this.#next ??= this.#last.then(() => {
+      const outcome = this.#reload(this.#isNextForced);
       this.#next = undefined;
-      const outcome = this.#reload();
+      this.#isNextForced = false;
       this.#last = outcome;
       return outcome;
     });
     return this.#next;
   }
 
-  async #reload(): Promise<ReloadOutcome> {
+  async #reload(isForced: boolean): Promise<ReloadOutcome> {
     const { read, rules, core, hosted } = this.#parts;
     const undo = new DisposableStack();
     try {
       const found = await read();
       this.fileError = found.ok ? undefined : firstError(found.faults);
       if (!found.ok) return this.#reject(found.faults);
-      const unsafe = await this.#secretFaults(found.config);
+      const unsafe = await this.#secretFaults(found.config, isForced);
       if (unsafe.length > 0) return this.#reject(unsafe);
       await this.readModule();
       // Loading these files is the last step that can fail, so it runs before any setting is changed.
@@ -199,7 +202,7 @@ export class Reload implements ConfigSource {
   }
 
   /** Returns the reasons why the changed secrets of a valid file must not be applied to the running cluster. */
-  async #secretFaults(next: Config): Promise<readonly string[]> {
+  async #secretFaults(next: Config, isForced: boolean): Promise<readonly string[]> {
     const { config, core, gossip } = this.#parts;
     const changed = differentKeys(config, next).filter((key) => isLiveChange(key, config, next));
     const { address } = config.admin.listen;
@@ -208,7 +211,7 @@ export class Reload implements ConfigSource {
         `admin.token is missing, but the admin server still listens on ${address}; keep the token until you have restarted the peer`,
       ];
     const checks: Readonly<Record<string, () => Promise<string[]>>> = {
-      'stamps.keys': () => core.stampRotation.faults(next.stamps.keys),
+      'stamps.keys': () => core.stampRotation.faults(next.stamps.keys, isForced),
       'gossip.keys': () => gossip.keyFaults(next.gossip.keys),
       'application.store': () => loginFaults(next),
     };

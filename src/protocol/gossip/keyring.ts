@@ -85,11 +85,6 @@ export class Keyring {
     return this.#keys.map(({ secret }) => secret.export());
   }
 
-  /** Returns the raw key with the given id. */
-  secretOf(id: string): Uint8Array | undefined {
-    return this.#keys.find((key) => key.id === id)?.secret.export();
-  }
-
   /** Adds a key for decryption. */
   install(key: Uint8Array): KeyOutcome {
     if (!gossipKeyBytes.includes(key.length)) return 'bad-size';

@@ -30,10 +30,6 @@ class Members implements KeySource {
     return this.own?.list();
   }
 
-  secretOf(id: string): Uint8Array | undefined {
-    return this.own?.secretOf(id);
-  }
-
   idOf(key: Uint8Array): string {
     return keyId(key);
   }
@@ -172,6 +168,21 @@ describe('the page of gossip keys', () => {
       assert.equal(answer.status, 409);
       assert.match(String(answer.body['error']), /gossip is not encrypted/u);
     }
+  });
+
+  it('removes a key that reloads have removed at some members or at all', async () => {
+    const members = new Members('a', 'b');
+    for (const change of ['install', 'use']) await ask(members, { change, key: freshText });
+    members.own!.remove(old);
+    const removal = { change: 'remove', id: keyId(old) };
+    assert.equal((await ask(members, removal)).body['isDone'], true);
+    assert.equal(members.rings.get('b')!.list().length, 1);
+    assert.deepEqual((await ask(members, removal)).body, {
+      ...{ ...removal, isDone: true },
+      ...{ members: [], silent: 0 },
+    });
+    members.silent = 1;
+    assert.equal((await ask(members, removal)).status, 400);
   });
 
   const faults: readonly (readonly [string, unknown, RegExp])[] = [

@@ -40,8 +40,6 @@ describe('a keyring', () => {
       keyring.secrets().map((key) => [...key]),
       [[...one], [...two]],
     );
-    assert.deepEqual([...keyring.secretOf(idOf(two))!], [...two]);
-    assert.equal(keyring.secretOf(idOf(three)), undefined);
   });
 
   it('is changed without a gap: install, use, remove', () => {

@@ -307,6 +307,7 @@ export const operations: Readonly<Record<`${Route['method']} /${string}`, Operat
   'POST /reload': {
     id: 'reload',
     summary: 'Reload the configuration file; an invalid file changes nothing',
+    query: { force: '"true" removes a stamp key even if calls or sessions may need it' },
     answers: { 200: 'Reloaded', 422: 'Fault' },
   },
   'GET /log': {
