@@ -48,7 +48,7 @@ it('a stamp key stays until the calls that it has signed have ended', async () =
 
 it('a stamp key that has signed a registration stays', async () => {
   const calls = new RotatingSite();
-  calls.phone.register('ann', () => {});
+  calls.phone.register('ann', () => undefined);
   calls.run(1_000);
   calls.setKeys(k2!, k1!);
   assert.match(await calls.faultsOfRemoval(), /lacks the key "k1", but idle phones/u);
@@ -68,6 +68,6 @@ it('idle clients hold a stamp key for a day after the last peer has signed with 
     { keys: ['new', 'old'], retiredUnixMs: { old: 5_000 }, lasting: [] },
   ];
   const endUnixMs = 5_000 + rotationLimits.idleClientMs;
-  assert.match(needOf('old', uses, endUnixMs - 1)!, /keep it until 1970-01-02T00:00:05/u);
+  assert.match(needOf('old', uses, endUnixMs - 1)!, /keep it for another 1 h/u);
   assert.equal(needOf('old', uses, endUnixMs), undefined);
 });

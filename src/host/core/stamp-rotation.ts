@@ -121,9 +121,11 @@ export function needOf(
   nowUnixMs: number,
 ): string | undefined {
   const retiredUnixMs = Math.max(...uses.map((use) => use.retiredUnixMs[digest] ?? -Infinity));
-  const untilUnixMs = retiredUnixMs + rotationLimits.idleClientMs;
-  if (nowUnixMs < untilUnixMs && uses.some(({ lasting }) => lasting.includes(digest)))
-    return `idle phones and browsers may still have its stamps; keep it until ${new Date(untilUnixMs).toISOString()}`;
+  const hoursLeft = Math.ceil(
+    (retiredUnixMs + rotationLimits.idleClientMs - nowUnixMs) / 3_600_000,
+  );
+  if (hoursLeft > 0 && uses.some(({ lasting }) => lasting.includes(digest)))
+    return `idle phones and browsers may still have its stamps; keep it for another ${hoursLeft} h`;
   if (uses.some(({ oldestCallUnixMs = Infinity }) => oldestCallUnixMs <= retiredUnixMs))
     return 'calls from the time when it signed are still active; keep it until they have ended (see "sailring calls")';
   return undefined;
