@@ -86,7 +86,7 @@ async function targetIn(file: string, plain: AdminTarget): Promise<AdminTarget |
     addressRemedy: `this address is admin.listen in ${file}; check that the peer is running, and if you changed that key, restart the peer or pass its old address with --admin`,
     tokenRemedy:
       tokenProblem === undefined
-        ? `if you changed admin.token in ${file}, check that file and run "sailring reload" with it; otherwise ${plain.tokenRemedy}`
+        ? `if you changed admin.token in ${file}, check that file and run "sailring reload" with it, or send SIGHUP if you removed the token; otherwise ${plain.tokenRemedy}`
         : `${formatProblem(tokenProblem)}; or ${plain.tokenRemedy}`,
   };
 }

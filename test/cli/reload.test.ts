@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
@@ -183,6 +183,10 @@ describe('a configuration that is read again', () => {
         /:9:\d+: error: the key in .* does not belong/u,
       );
       assert.equal(await given.weight(), 3);
+      given.write(`${https(ended!.certificate, ended!.key)}\nweight: 3`);
+      copyFileSync(other!.certificate, ended!.certificate);
+      copyFileSync(other!.key, ended!.key);
+      assert.match((await given.ask('reload')).out, /^applied: http\.listeners\n/u);
     },
   );
 });

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { fetchAdmin } from '../../src/host/admin/generated-token.ts';
+import { keyId } from '../../src/protocol/gossip/keyring.ts';
 import { CallServer } from '../support/call-server.ts';
 import { freeSipPorts } from '../support/free-port.ts';
 import { linesOf, startPeerProcess, type PeerProcess } from '../support/peers.ts';
@@ -99,6 +100,29 @@ describe('Two processes of one peer', () => {
     process.kill(peer.pid, 'SIGKILL');
     await asked(async () => (await states()).every((it) => it !== 'alive' && it !== 'suspect'));
     assert.deepEqual(await states(), ['dead', 'dead']);
+  });
+
+  it('both keep the gossip keys that were changed at run time', async (t) => {
+    const [former, next] = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)];
+    const [port = 0] = await freeSipPorts(1, 2);
+    const peer = await startBeside(t, 'peer-1', await new CallServer().start(t), {
+      processes: 2,
+      gossip: { listen: { address: host, port }, keys: [former.toString('base64')] },
+    });
+    const url = `http://${peer.admin}/gossip/keys`;
+    const keysOfAll = async (): Promise<string[]> => {
+      const { members } = await (await fetchAdmin(url)).json();
+      return members.map(({ keys }: { keys: string[] }) => keys.join());
+    };
+    await asked(async () => (await keysOfAll()).length === 2);
+    for (const change of ['install', 'use']) {
+      const body = JSON.stringify({ change, key: next.toString('base64') });
+      assert.equal((await fetchAdmin(url, { method: 'POST', body })).status, 200);
+    }
+    await restart(peer);
+    await asked(async () => (await keysOfAll()).length === 2);
+    const ids = [next, former].map(keyId).join();
+    assert.deepEqual(await keysOfAll(), [ids, ids]);
   });
 
   it('lose no call of their server when one is killed, when they restart in turn, and when they drain', async (t) => {

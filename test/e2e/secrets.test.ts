@@ -28,7 +28,8 @@ export const createApplication = (context) => ({
 
 describe('the secrets of three peers', () => {
   it('are rotated by reloads under calls and logins, and no step can be skipped', async (t) => {
-    const folder = temporaryTree(t, { 'module.mjs': module });
+    const folder = temporaryTree(t, { 'module.mjs': module, token: newToken });
+    const tokenFile = join(folder, 'token');
     const application = { kind: 'embedded', module: join(folder, 'module.mjs'), store: 'memory' };
     const ports = [await freeTcpPort(), await freeTcpPort(), await freeTcpPort()];
     const seeds: string[][] = [[], [], []];
@@ -110,6 +111,8 @@ describe('the secrets of three peers', () => {
     await reloadAll('k2 k1');
     for (const name of ['BEKEY', 'BEROUTE']) assert.match(jar.get(name)!, /\.k2\./u);
     await refuses('k2', 'k2', /lacks the key "k1", but idle phones and browsers .*--force/u);
+    const overview = await run(['status', '--admin', first.admin, '--token-file', tokenFile]);
+    assert.match(overview.out, /refused to reload its file: stamps\.keys lacks the key "k1"/u);
 
     const [oldest] = calls;
     for (const call of calls)
@@ -122,6 +125,7 @@ describe('the secrets of three peers', () => {
     }
     await everyoneWorks();
     assert.equal((await caller.within(oldest!, 'INFO', first.sip.udp)).status, 403);
+    assert.equal((await caller.within(oldest!, 'SUBSCRIBE', first.sip.udp)).status, 481);
     assert.ok(await isWhole(newToken));
   });
 });

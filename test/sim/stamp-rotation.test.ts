@@ -33,25 +33,24 @@ class RotatingSite extends CallSite {
   }
 }
 
-it('a stamp key stays until the calls that it has signed have ended', async () => {
+it('a stamp key that has signed stays, unless the reload is forced', async () => {
+  const calls = new RotatingSite();
+  assert.equal(await calls.faultsOfRemoval(), '');
+  calls.setKeys(k2!, k1!);
+  assert.match(await calls.faultsOfRemoval(), /lacks the key "k1", but idle phones.* 24 h/u);
+  assert.equal(await calls.faultsOfRemoval(true), '');
+});
+
+it('after that day, a stamp key stays until the calls that it has signed have ended', async (t) => {
+  t.mock.property(rotationLimits as { idleClientMs: number }, 'idleClientMs', 0);
   const calls = new RotatingSite();
   const [call] = calls.place(1);
-  assert.equal(await calls.faultsOfRemoval(), '');
   calls.setKeys(k2!, k1!);
   calls.place(1);
   assert.match(await calls.faultsOfRemoval(), /lacks the key "k1", but calls/u);
-  assert.equal(await calls.faultsOfRemoval(true), '');
   call!.caller.hangUp();
   calls.run(1_000);
   assert.equal(await calls.faultsOfRemoval(), '');
-});
-
-it('a stamp key that has signed a registration stays', async () => {
-  const calls = new RotatingSite();
-  calls.phone.register('ann', () => undefined);
-  calls.run(1_000);
-  calls.setKeys(k2!, k1!);
-  assert.match(await calls.faultsOfRemoval(), /lacks the key "k1", but idle phones/u);
 });
 
 it('a peer that starts assumes that its second key has signed until then', async () => {
@@ -64,10 +63,10 @@ it('a peer that starts assumes that its second key has signed until then', async
 
 it('idle clients hold a stamp key for a day after the last peer has signed with it', () => {
   const uses = [
-    { keys: ['new', 'old'], retiredUnixMs: { old: 1_000 }, lasting: ['old'] },
-    { keys: ['new', 'old'], retiredUnixMs: { old: 5_000 }, lasting: [] },
+    { keys: ['new', 'old'], retiredUnixMs: { old: 1_000 } },
+    { keys: ['new', 'old'], retiredUnixMs: { old: 5_000 } },
   ];
   const endUnixMs = 5_000 + rotationLimits.idleClientMs;
-  assert.match(needOf('old', uses, endUnixMs - 1)!, /keep it for another 1 h/u);
+  assert.match(needOf('old', uses, endUnixMs - 1)!, /restore it for another 1 h/u);
   assert.equal(needOf('old', uses, endUnixMs), undefined);
 });

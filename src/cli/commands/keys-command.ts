@@ -111,7 +111,7 @@ function listText({ keys, members, silent }: KeyList): string {
 }
 
 function changeText({ change, id, members, silent }: ChangeResult): string {
-  if (members.length === 0) return `${change} ${id}: no member has a key with this id`;
+  if (members.length === 0) return `${change} ${id}: no member has this key any more`;
   const count = members.filter(({ isDone }) => isDone).length;
   const faults = members.flatMap(({ member, fault }) =>
     fault === undefined ? [] : [`${member}: ${fault}`],

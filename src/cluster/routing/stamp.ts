@@ -57,8 +57,6 @@ export type StampKind =
  */
 type ScopedKind = 'dialog' | 'via';
 
-const lastingKinds = new Set<StampKind>(['path', 'flow', 'contact', 'bekey', 'beroute']);
-
 /** The peer and flow in our Via, to which the responses must return. */
 export interface ViaOrigin {
   /** The peer that holds the flow. */
@@ -138,11 +136,6 @@ interface SignedDialog {
 export class Stamper {
   readonly sealer: Sealer = new Sealer([]);
   readonly opaqueNames: OpaqueNames;
-  /**
-   * Whether a stamp that outlives calls, such as a Path or a cookie, has been signed or accepted since the keys were set.
-   * Idle phones and browsers may then hold stamps of the signing key.
-   */
-  hasLastingStamps = false;
   #keys: readonly MacKey[] = [];
   readonly #calls = new BoundedCache<SignedCall>(stampLimits.callsRemembered);
   readonly #others = new BoundedCache<Signed>(stampLimits.signaturesRemembered);
@@ -169,7 +162,6 @@ export class Stamper {
     this.opaqueNames.forget();
     this.#calls.clear();
     this.#others.clear();
-    this.hasLastingStamps = false;
     this.#lastCallId = '';
     this.#lastCall = undefined;
   }
@@ -288,11 +280,6 @@ export class Stamper {
     };
   }
 
-  #rememberOther(kind: StampKind, value: string, signature: string): void {
-    this.#others.set(value, { kind, value: own(value), signature });
-    this.hasLastingStamps ||= lastingKinds.has(kind);
-  }
-
   /**
    * Signs a Path, a flow token or a cookie.
    * @param value must not contain a line feed
@@ -303,7 +290,7 @@ export class Stamper {
     const known = this.#others.get(value);
     if (known?.kind === kind && this.isSigners(known.signature)) return known.signature;
     const signature = this.#signer.sign(signedText(kind, value, ''));
-    this.#rememberOther(kind, value, signature);
+    this.#others.set(value, { kind, value: own(value), signature });
     return signature;
   }
 
@@ -317,7 +304,7 @@ export class Stamper {
     if (known?.kind === kind && isEqual(known.signature, signature)) return true;
     const valid = this.#check(signedText(kind, value, ''), signature);
     if (valid === undefined) return false;
-    this.#rememberOther(kind, value, valid);
+    this.#others.set(value, { kind, value: own(value), signature: valid });
     return true;
   }
 

@@ -26,6 +26,8 @@ export interface MemberAnswer {
 export interface KeySource {
   /** Returns this peer's gossip encryption keys, or undefined if gossip is not encrypted. */
   list(): readonly KeyDescription[] | undefined;
+  /** Whether this process has had the key with this id at any time. */
+  hasHad(id: string): boolean;
   idOf(key: Uint8Array): string;
   /** Queries the gossip encryption keys of all members, including this peer. */
   ask(): Promise<MemberAnswers>;
@@ -93,7 +95,7 @@ class KeyPages {
     const { change, id, isForced } = submitted;
     const held = await this.#source.ask();
     const key = submitted.key ?? this.#keyWithId(id, held);
-    if (key === undefined) return unknownKey(change, id, held);
+    if (key === undefined) return this.#unknownKey(change, id, held);
     const obstacle = isForced ? undefined : this.#obstacle(change, id, held);
     if (obstacle !== undefined) return json(409, { error: explained(change, id, obstacle) });
     this.#audit(`admin: ${change} of gossip key ${id} requested by ${request.by}`);
@@ -130,6 +132,15 @@ class KeyPages {
       .find((key) => this.#source.idOf(key) === id);
   }
 
+  /** A former key that no member has needs no removal, because reloads have done that. Any other id is a mistake. */
+  #unknownKey(change: KeyChange, id: string, { answers, of }: MemberAnswers): Answer {
+    if (change === 'remove' && answers.size === of && this.#source.hasHad(id))
+      return json(200, { change, id, isDone: true, members: [], silent: 0 });
+    const error =
+      'the members that responded have no gossip key with that id; see "sailring keys list"';
+    return json(400, { error });
+  }
+
   /**
    * Checks that a change of the gossip encryption keys is safe. If one member encrypts with a key that the other
    * members lack, they cannot read its packets and declare it dead.
@@ -154,13 +165,4 @@ function explained(change: KeyChange, id: string, { members, silent }: Obstacle)
     members.length === 0 ? [] : [`these members ${state} key ${id}: ${members.join(', ')}`];
   const missing = silent === 0 ? [] : [`${silent} of the members did not report their keys`];
   return `${[...named, ...missing].join('; ')}; no key was changed`;
-}
-
-/** A key that no member has needs no removal, because a reload has done that already. */
-function unknownKey(change: KeyChange, id: string, { answers, of }: MemberAnswers): Answer {
-  if (change === 'remove' && answers.size === of)
-    return json(200, { change, id, isDone: true, members: [], silent: 0 });
-  const error =
-    'the members that responded have no gossip key with that id; see "sailring keys list"';
-  return json(400, { error });
 }

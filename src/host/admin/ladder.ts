@@ -36,7 +36,7 @@ export class Ladder {
    */
   lines(peers: readonly TracedPeer[]): readonly string[] {
     const lines = allLines(peers);
-    const gaps = peers.flatMap(gapsOf).filter((gap) => !this.#printed.has(gap));
+    const gaps = gapsIn(peers).filter((gap) => !this.#printed.has(gap));
     for (const gap of gaps) this.#printed.add(gap);
     if (!this.#hasBegun && lines.length === 0) gaps.push(emptyText(peers));
     this.#hasBegun = true;
@@ -111,7 +111,7 @@ export function callFlows(peers: readonly TracedPeer[]): {
     title: visible(titleOf(group[0]!.hop)),
     steps: group.flatMap(flowSteps),
   }));
-  const notices = [...peers.flatMap(gapsOf), ...(flows.length === 0 ? [emptyText(peers)] : [])];
+  const notices = [...gapsIn(peers), ...(flows.length === 0 ? [emptyText(peers)] : [])];
   return { flows, notices: notices.map(visible) };
 }
 
@@ -143,14 +143,20 @@ function allLines(peers: readonly TracedPeer[]): readonly LadderLine[] {
   );
 }
 
-/** Returns a notice for the ladder diagram if a peer returned no trace, or left earlier requests out of its trace. */
+/** Returns the notices about peers that returned no trace, or left requests out of it. */
+function gapsIn(peers: readonly TracedPeer[]): readonly string[] {
+  const byReason = Map.groupBy(peers, (each) => ('hops' in each ? each.incomplete : undefined));
+  const incomplete = [...byReason].flatMap(([reason, alike]) => {
+    const names = alike.map(({ peer }) => peer).join(', ');
+    return reason === undefined ? [] : `requests of ${names} may be missing: ${reason}`;
+  });
+  return [...peers.flatMap(gapsOf), ...incomplete];
+}
+
 function gapsOf(each: TracedPeer): readonly string[] {
   if ('silent' in each) return [`${each.peer} returned no trace: ${each.silent}`];
-  const { peer, omitted, incomplete } = each;
-  return [
-    ...(omitted === 0 ? [] : [`${peer} has ${omitted} earlier requests that are not shown`]),
-    ...(incomplete === undefined ? [] : [`requests of ${peer} may be missing: ${incomplete}`]),
-  ];
+  const { peer, omitted } = each;
+  return omitted === 0 ? [] : [`${peer} has ${omitted} earlier requests that are not shown`];
 }
 
 function emptyText(peers: readonly TracedPeer[]): string {

@@ -31,6 +31,8 @@ export interface Config extends ResolvedSettings {
   readonly instance?: string;
   /** The other worker processes of this peer. Absent when the peer has only one process. */
   readonly others?: readonly OtherProcess[];
+  /** Set in a worker process other than the first, which keeps only its gossip keys in the peer's data folder. */
+  readonly furtherWorker?: { readonly number: number; readonly dataDir: string | undefined };
   /**
    * The secret that a member needs for gossip and links. It is set if one program starts all members, as for a peer
    * that is meant to be alone, for `sailring cluster` and for Compose. No other process can then join.

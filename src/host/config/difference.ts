@@ -13,6 +13,14 @@ export type ReplaceableConfig = { -readonly [Section in keyof Config]: Config[Se
 
 type Section = Readonly<Record<string, unknown>>;
 
+/** The members of a configuration that are no keys of its file. */
+const derivedMembers = [
+  'hasDerivedName',
+  'hasDefaultDataDir',
+  'memberSecret',
+  'furtherWorker.dataDir',
+];
+
 const sidecarLimit = /^application\.http\.(?:timeouts\.|connectionsMax|queueMax)/u;
 
 /**
@@ -25,7 +33,7 @@ export function differentKeys(one: Config, other: Config): readonly string[] {
   // A sidecar server is added or removed only by a restart, so a reload must not copy its limits alone.
   const hasServer = [before, after].every((values) => values.has('application.http.host'));
   return keys
-    .filter((key) => !['hasDerivedName', 'hasDefaultDataDir', 'memberSecret'].includes(key)) // They are no keys of the file.
+    .filter((key) => !derivedMembers.includes(key))
     .filter((key) => hasServer || !sidecarLimit.test(key))
     .filter((key) => !isDeepStrictEqual(before.get(key), after.get(key)))
     .sort();

@@ -43,6 +43,7 @@ export function processConfig(config: Config, number: number, count: number): Co
   const further: ReplaceableConfig = {
     ...config,
     name: processName(name, number),
+    furtherWorker: { number, dataDir: config.dataDir },
     others,
     ...(application.kind === 'upstream' ? { instance: name } : {}),
     gossip: {

@@ -14,6 +14,7 @@ const secretKeys = /(?:secret|password|token)$/iu;
 const processMembers: ReadonlySet<string> = new Set([
   'instance',
   'others',
+  'furtherWorker',
   'isShared',
   'hasDefaultDataDir',
   'hasDerivedName',

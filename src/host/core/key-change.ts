@@ -26,7 +26,7 @@ export function keyChangeFaults(
   const lacking = namesOf((digests) => !digests.includes(first.digest));
   if (first.digest !== before[0]!.digest && lacking !== '')
     faults.push(
-      `${setting} begins with the key "${first.id}", which is missing or could not be confirmed at ${lacking}; first add it as the last key and reload on all peers`,
+      `${setting} begins with the key "${first.id}", which is missing or could not be confirmed at ${lacking}; first add it as the last key and reload on all peers, and finish any upgrade`,
     );
   for (const { id, digest } of before) {
     const using = namesOf(([active]) => active === digest);

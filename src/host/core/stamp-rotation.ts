@@ -13,8 +13,6 @@ export interface KeyUse {
   readonly keys: readonly string[];
   /** The time until which each of the other keys may have signed. */
   readonly retiredUnixMs: Readonly<Record<string, number>>;
-  /** Those of the other keys whose stamps may be in registrations or cookies. */
-  readonly lasting: readonly string[];
   readonly oldestCallUnixMs?: number;
 }
 
@@ -28,7 +26,6 @@ export const keyUseRequest: PeerRequest<null, KeyUse> = new PeerRequest<null, Ke
 export class StampRotation {
   readonly #node: ClusterNode;
   #retiredUnixMs: KeyUse['retiredUnixMs'];
-  #lasting: KeyUse['lasting'];
 
   constructor(node: ClusterNode) {
     this.#node = node;
@@ -36,7 +33,6 @@ export class StampRotation {
     const [, ...others] = node.config.stamps.keys;
     const nowUnixMs = node.world.clock.unixMs();
     this.#retiredUnixMs = Object.fromEntries(others.map((key) => [stampKeyDigest(key), nowUnixMs]));
-    this.#lasting = Object.keys(this.#retiredUnixMs);
     node.dispatcher.serve(keyUseRequest, () => this.#ownUse());
   }
 
@@ -80,13 +76,11 @@ export class StampRotation {
   apply(): void {
     const { config, stamper, world } = this.#node;
     const former = stamper.signerDigest;
-    const lasting = new Set([...this.#lasting, ...(stamper.hasLastingStamps ? [former] : [])]);
     stamper.setKeys(config.stamps.keys);
     const retired = { ...this.#retiredUnixMs, [former]: world.clock.unixMs() };
     this.#retiredUnixMs = Object.fromEntries(
       Object.entries(retired).filter(([digest]) => stamper.knows(digest)),
     );
-    this.#lasting = [...lasting].filter((digest) => stamper.knows(digest));
   }
 
   #ownUse(): KeyUse {
@@ -97,7 +91,6 @@ export class StampRotation {
     return {
       keys: config.stamps.keys.map(stampKeyDigest),
       retiredUnixMs: this.#retiredUnixMs,
-      lasting: this.#lasting,
       ...(beganUnixMs.length > 0 && { oldestCallUnixMs: Math.min(...beganUnixMs) }),
     };
   }
@@ -110,11 +103,11 @@ export class StampRotation {
         ? await keyUseRequest.ask(links, clock, name, null, rotationLimits.askMs)
         : undefined;
     const keys = stampKey === undefined ? [] : [stampKey];
-    return reply ?? { keys, retiredUnixMs: {}, lasting: [] };
+    return reply ?? { keys, retiredUnixMs: {} };
   }
 }
 
-/** Says who may still need a key that only verifies, and how long to keep it. */
+/** Says who may still need a key that only verifies, and how long to keep it. No peer can see which idle clients have its stamps. */
 export function needOf(
   digest: string,
   uses: readonly KeyUse[],
@@ -124,9 +117,9 @@ export function needOf(
   const hoursLeft = Math.ceil(
     (retiredUnixMs + rotationLimits.idleClientMs - nowUnixMs) / 3_600_000,
   );
-  if (hoursLeft > 0 && uses.some(({ lasting }) => lasting.includes(digest)))
-    return `idle phones and browsers may still have its stamps; keep it for another ${hoursLeft} h`;
+  if (hoursLeft > 0)
+    return `idle phones and browsers may still have its stamps; restore it for another ${hoursLeft} h`;
   if (uses.some(({ oldestCallUnixMs = Infinity }) => oldestCallUnixMs <= retiredUnixMs))
-    return 'calls from the time when it signed are still active; keep it until they have ended (see "sailring calls")';
+    return 'calls from the time when it signed are still active; restore it until they have ended (see "sailring calls")';
   return undefined;
 }

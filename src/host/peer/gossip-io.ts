@@ -37,13 +37,20 @@ export class GossipIo {
 
   /** @param maySuspect returns whether a peer that does not respond to probes may be reported as suspect */
   constructor(core: GossipingCore, log: Logger, maySuspect: (peer: string) => boolean) {
-    const { dataDir: folder, gossip } = core.config;
+    const { dataDir, furtherWorker, gossip } = core.config;
+    const folder = dataDir ?? furtherWorker?.dataDir;
     const { counters } = core.world;
     this.#core = core;
     this.#log = log;
     this.#maySuspect = maySuspect;
     if (folder !== undefined) {
-      this.#keyring = new KeyringFile({ folder, configured: gossip.keys, counters, log });
+      this.#keyring = new KeyringFile({
+        folder,
+        worker: furtherWorker?.number,
+        configured: gossip.keys,
+        counters,
+        log,
+      });
     }
   }
 
@@ -59,6 +66,7 @@ export class GossipIo {
     return {
       // The operator cannot rotate a key that was made from the member secret.
       list: () => (this.#core.config.gossip.keys.length > 0 ? this.agent?.keys?.list() : undefined),
+      hasHad: (id) => this.agent?.keys?.hasHad(id) === true,
       idOf: keyId,
       ask: () => rotate({ kind: 'list' }),
       change: (kind, key) => rotate({ kind, key }),

@@ -49,6 +49,15 @@ function firstError(lines: readonly string[]): string | undefined {
   return lines.find((line) => !line.includes(': warning: ')) ?? lines[0];
 }
 
+const checkedSecrets = ['stamps.keys', 'gossip.keys', 'application.store', 'admin.token'];
+
+/** Each key that names certificate files, with the counter of their renewals. */
+const certificateUses = [
+  ['link.tls', 'link_certificates'],
+  ['sip.listeners', 'sip_certificates'],
+  ['http.listeners', 'http_certificates'],
+] as const;
+
 /** The subsystems that a reload reads or notifies. */
 export interface ReloadParts {
   /** The running configuration. All subsystems share this object, so they all see a change to it. */
@@ -87,6 +96,8 @@ export class Reload implements ConfigSource {
   #needsRestart: readonly string[] = [];
   /** The edited keys that a runtime override keeps out. Each reload reports them, until that override ends. */
   #overruledEdits: readonly string[] = [];
+  /** The reason why the last reload has refused a changed secret, while the file still has it. */
+  #secretFault: string | undefined;
   #last: Promise<unknown> = Promise.resolve();
   /**
    * The reload that is queued behind the running reload. A new reload request cannot share the running reload, because
@@ -128,6 +139,7 @@ export class Reload implements ConfigSource {
       ...changedOwnHealth(this.#ownHealth, onDisk),
     ];
     this.#needsRestart = this.#needsRestart.filter((key) => different.includes(key));
+    if (!different.some((key) => checkedSecrets.includes(key))) this.#secretFault = undefined;
   }
 
   /** Reads the version of the application module on disk. The first call must come just before the module is loaded. */
@@ -145,6 +157,17 @@ export class Reload implements ConfigSource {
   }
 
   notices(): Notice[] {
+    return [...this.#secretNotices(), ...this.#restartNotices()];
+  }
+
+  #secretNotices(): Notice[] {
+    if (this.#secretFault === undefined) return [];
+    const text = `has refused to reload its file: ${this.#secretFault}`;
+    const advice = 'A restart would apply the file without this check, so correct it now.';
+    return [{ severity: 'warning', kind: 'other', text, advice }];
+  }
+
+  #restartNotices(): Notice[] {
     const keys = this.#needsRestart;
     if (keys.length === 0) return [];
     const text = `must be restarted to apply ${keys.join(', ')}`;
@@ -174,6 +197,7 @@ export class Reload implements ConfigSource {
       this.fileError = found.ok ? undefined : firstError(found.faults);
       if (!found.ok) return this.#reject(found.faults);
       const unsafe = await this.#secretFaults(found.config, isForced);
+      [this.#secretFault] = unsafe;
       if (unsafe.length > 0) return this.#reject(unsafe);
       await this.readModule();
       // Loading these files is the last step that can fail, so it runs before any setting is changed.
@@ -190,8 +214,8 @@ export class Reload implements ConfigSource {
         ...ofFeatures,
       ];
       const outcome = this.#apply(found.config, edited, found.warnings);
-      await this.#parts.secretsChanged(outcome.changed);
-      return outcome;
+      const renewed = await this.#applySecrets(outcome.changed);
+      return { ...outcome, changed: [...new Set([...outcome.changed, ...renewed])].sort() };
     } catch (error) {
       const faults = String(error instanceof Error ? error.message : error).split('\n');
       this.fileError = firstError(faults);
@@ -217,6 +241,16 @@ export class Reload implements ConfigSource {
     };
     const faults = await Promise.all(changed.flatMap((key) => checks[key]?.() ?? []));
     return faults.flat();
+  }
+
+  /** Returns the keys whose certificate files had new content. */
+  async #applySecrets(changed: readonly string[]): Promise<string[]> {
+    const { counters, secretsChanged } = this.#parts;
+    const renewals = (): number[] =>
+      certificateUses.map(([, counter]) => counters.entries().get(counter)?.get('reloaded') ?? 0);
+    const before = renewals();
+    await secretsChanged(changed);
+    return renewals().flatMap((count, at) => (count > before[at]! ? certificateUses[at]![0] : []));
   }
 
   #reject(faults: readonly string[]): ReloadOutcome {

@@ -51,6 +51,7 @@ interface Key {
  */
 export class Keyring {
   #keys: readonly Key[] = [];
+  readonly #installedIds = new Set<string>();
 
   /** The first key becomes the primary. Throws if there is no key, too many keys, or a key of an invalid size. */
   constructor(keys: readonly Uint8Array[]) {
@@ -85,12 +86,18 @@ export class Keyring {
     return this.#keys.map(({ secret }) => secret.export());
   }
 
+  /** Whether the key with this id is installed, or has been. */
+  hasHad(id: string): boolean {
+    return this.#installedIds.has(id);
+  }
+
   /** Adds a key for decryption. */
   install(key: Uint8Array): KeyOutcome {
     if (!gossipKeyBytes.includes(key.length)) return 'bad-size';
     if (this.#find(key) !== undefined) return 'unchanged';
     if (this.#keys.length >= gossipLimits.keysMax) return 'full';
     this.#keys = [...this.#keys, { id: keyId(key), secret: createSecretKey(key) }];
+    this.#installedIds.add(keyId(key));
     return 'done';
   }
 

@@ -19,6 +19,16 @@ import { ownBranch } from '../../cluster/routing/own-branch.ts';
 const badStamp: Rejection = { status: 403, reason: 'Forbidden', cause: 'stamp' };
 const badToken: Rejection = { status: 403, reason: 'Forbidden', cause: 'flow-token' };
 
+/**
+ * A subscription keeps its route set for as long as it is refreshed, so it outlives a stamp key. Unlike 403, 481 ends it,
+ * and lets the phone subscribe again (RFC 6665 sections 4.1.2.2 and 4.2.2).
+ */
+function rejectionFor({ message }: SipRequest, rejection: Rejection): Rejection {
+  const isOfSubscription = message.method === 'SUBSCRIBE' || message.method === 'NOTIFY';
+  if (!isOfSubscription || message.toTag === undefined) return rejection;
+  return { ...rejection, status: 481, reason: 'Call/Transaction Does Not Exist' };
+}
+
 /** The rejection of a request that reached an internal listener from a source that is not a known application. */
 export const unknownSource: Rejection = {
   status: 403,
@@ -45,10 +55,12 @@ export function routeStage(options: PipelineOptions): SipStage {
     request: (request) => {
       const recognised = recognise(request.message, names, stamper);
       if (recognised === request.recognised) return request;
-      if (recognised.isFlowForged) return { kind: 'answer', answer: badToken };
+      if (recognised.isFlowForged)
+        return { kind: 'answer', answer: rejectionFor(request, badToken) };
       if (recognised.isForged) {
         counters.count('stamps_invalid', 'route');
-        if (config.stamps.onInvalid === 'reject') return { kind: 'answer', answer: badStamp };
+        if (config.stamps.onInvalid === 'reject')
+          return { kind: 'answer', answer: rejectionFor(request, badStamp) };
       }
       return { ...request, recognised };
     },

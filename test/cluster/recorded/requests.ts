@@ -232,7 +232,6 @@ export const requests = {
       reply: {
         keys: ['T1PNoY', 'k2m4Zk'],
         retiredUnixMs: { k2m4Zk: atMs },
-        lasting: ['k2m4Zk'],
         oldestCallUnixMs: atMs,
       },
     },

@@ -30,6 +30,10 @@ class Members implements KeySource {
     return this.own?.list();
   }
 
+  hasHad(id: string): boolean {
+    return this.own?.hasHad(id) === true;
+  }
+
   idOf(key: Uint8Array): string {
     return keyId(key);
   }
@@ -181,6 +185,7 @@ describe('the page of gossip keys', () => {
       ...{ ...removal, isDone: true },
       ...{ members: [], silent: 0 },
     });
+    assert.equal((await ask(members, { ...removal, id: 'typo' })).status, 400);
     members.silent = 1;
     assert.equal((await ask(members, removal)).status, 400);
   });

@@ -365,7 +365,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Env file of a module', bytes(configLimits.envFileBytesMax), 'The file is rejected.'],
     ['Rule file', bytes(dcrLimits.fileBytesMax), 'The file is rejected.'],
     ['Prefix table', `${bytes(dcrLimits.prefixFileBytesMax)}, and ${count(dcrLimits.prefixesMax)} prefixes`, 'The file is rejected.', 'reloads{refused}'],
-    ['Removal of a stamp key that has signed registrations or cookies', `${time(rotationLimits.idleClientMs)} after it has stopped signing, or after a start`, 'An earlier reload fails, unless it has `--force`.', 'reloads{refused}'],
+    ['Removal of a stamp key', `${time(rotationLimits.idleClientMs)} after it has stopped signing, or after a start`, 'An earlier reload fails, unless it has `--force`.', 'reloads{refused}'],
     ['Request body at the admin server', bytes(adminLimits.bodyBytesMax), 'The request gets 413.', 'admin_requests{refused_413}'],
     ['Draft that the dashboard checks', `${bytes(trialLimits.draftBytesMax)}, and ${bytes(trialLimits.sampleBytesMax)} for each sample request`, 'The draft is not checked, but can be applied.', 'admin_requests{trial_size}'],
     ['Work for that check', `${time(trialLimits.cpuMsMax)} of CPU time, and ${count(trialLimits.keyCharactersMax)} characters in a routing key`, 'The check stops.', 'admin_requests{trial_work}'],

@@ -6,8 +6,10 @@ import { gossipKeyBytes, gossipLimits } from '../../../protocol/gossip/limits.ts
 import { PersistedFile } from './persisted-file.ts';
 
 export interface KeyringFileOptions {
-  /** The absolute path of an existing folder that only this process uses. */
+  /** The absolute path of an existing folder that only this peer uses. */
   readonly folder: string;
+  /** The number of a worker process other than the first. Each has a file of its own. */
+  readonly worker?: number | undefined;
   /** The gossip keys from the configuration, primary (encrypting) key first. */
   readonly configured: readonly Uint8Array[];
   readonly counters: Counters;
@@ -40,11 +42,11 @@ export class KeyringFile {
   readonly #file: PersistedFile;
   #origin: string;
 
-  constructor({ folder, configured, counters, log }: KeyringFileOptions) {
+  constructor({ folder, worker, configured, counters, log }: KeyringFileOptions) {
     this.#origin = originOf(configured);
     this.#file = new PersistedFile({
       folder,
-      name: 'gossip-keys',
+      name: worker === undefined ? 'gossip-keys' : `gossip-keys-${worker}`,
       bytesMax: fileBytesMax,
       counters,
       counter: 'keyring_files',

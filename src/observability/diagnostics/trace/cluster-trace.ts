@@ -39,6 +39,8 @@ export interface ClusterTraceOptions {
 
 const olderPeer = `it runs an older release, which records no trunk, and only the latest ${traceLimits.callsReturnedMax} calls of such peers were searched`;
 
+const moreCalls = `only the latest ${traceLimits.callsReturnedMax} calls are shown; narrow the search, or set its end with "until"`;
+
 /** Searches the trace buffers of all peers, because the INVITE and the BYE of a call may enter at different peers. */
 export class ClusterTrace {
   readonly #options: ClusterTraceOptions;
@@ -55,20 +57,26 @@ export class ClusterTrace {
     const last = lastMs === undefined ? {} : { lastMs };
     const { outcome } = wanted;
     if (calls !== undefined) return matching(await this.#tell({ calls, ...last }), outcome);
-    const filtered: FoundCall[] = [];
+    const filtered = new Map<string, readonly FoundCall[]>();
     const unfiltered = new Map<string, readonly FoundCall[]>();
     for (const [peer, found] of await this.#askAll<FoundCalls>({ find: wanted })) {
       if (typeof found === 'string') continue;
-      if ('filtered' in found) filtered.push(...found.filtered);
+      if ('filtered' in found) filtered.set(peer, found.filtered);
       else unfiltered.set(peer, found);
     }
     // The latest calls of an older peer must not displace the calls that are known to match.
-    const selected = [...lastCalls(filtered), ...lastCalls([...unfiltered.values()].flat())];
+    const selected = [filtered, unfiltered].flatMap((it) => lastCalls([...it.values()].flat()));
     const told = await this.#tell({ calls: selected, web: wanted, ...last });
-    if (outcome === undefined) return told;
-    return matching(told, outcome).map((each) =>
-      'hops' in each && unfiltered.has(each.peer) ? { ...each, incomplete: olderPeer } : each,
-    );
+    const gapAt = (peer: string): string | undefined => {
+      if (outcome !== undefined && unfiltered.has(peer)) return olderPeer;
+      const found = filtered.get(peer) ?? unfiltered.get(peer) ?? [];
+      const isFull = found.length === traceLimits.callsReturnedMax;
+      return isFull || found.some(([call]) => !selected.includes(call)) ? moreCalls : undefined;
+    };
+    return matching(told, outcome).map((each) => {
+      const incomplete = gapAt(each.peer);
+      return 'hops' in each && incomplete !== undefined ? { ...each, incomplete } : each;
+    });
   }
 
   async #tell(tell: TraceQuery): Promise<readonly TracedPeer[]> {

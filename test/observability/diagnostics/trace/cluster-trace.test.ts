@@ -112,6 +112,18 @@ describe('TraceSide', () => {
     );
   });
 
+  it('says at which peers it has left earlier calls out', async () => {
+    const calls = (peer: string): TracedSides =>
+      sidesWith(...[1, 2, 3, 4].map((number) => ({ callId: `${peer}-${number}` })));
+    const gaps = async (peers: string[]): Promise<number> => {
+      const others = Object.fromEntries(peers.map((peer) => [peer, answeringAs(calls(peer))]));
+      const found = await sideOf(calls('a'), others).side.trace({}, undefined, undefined);
+      return found.filter((it) => /only the latest 20/u.test(String(it.incomplete))).length;
+    };
+    assert.equal(await gaps(['b', 'c', 'd', 'e']), 0);
+    assert.notEqual(await gaps(['b', 'c', 'd', 'e', 'f']), 0);
+  });
+
   it('brings together what of one call came to several peers', async () => {
     const { side } = sideOf(sidesWith({}), { b: answeringAs(sidesWith(bye, { callId: 'other' })) });
     const whole = { a: 'INVITE', b: 'BYE' };
