@@ -43,7 +43,10 @@ export class SprayerWatch {
     const failures = isReady ? 0 : (this.#clients.get(client)?.failures ?? 0) + 1;
     this.#clients.delete(client);
     if (this.#clients.size < clientsMax) this.#clients.set(client, { lastMs: nowMs, failures });
-    else this.#overflowMs = nowMs;
+    else {
+      this.#overflowMs = nowMs;
+      this.#counters.count('readiness_checks', 'clients-full');
+    }
   }
 
   /** Must be polled during the drain, because it measures the silence between its calls. */

@@ -16,6 +16,7 @@ import { linkLimits } from '../../../src/cluster/limits.ts';
 import { clusterLimits, serverLimits } from '../../../src/cluster/state/limits.ts';
 import { configLimits, processLimits, trunkConfigLimits } from '../../../src/host/config/limits.ts';
 import { upstreamHttp } from '../../../src/host/config/sections/application.ts';
+import { sprayerWatchLimits } from '../../../src/host/core/limits.ts';
 import { dcrLimits } from '../../../src/protocol/dcr/limits.ts';
 import { recordLimits } from '../../../src/observability/diagnostics/logs/limits.ts';
 import { floatingLimits } from '../../../src/observability/status/checks/floating.ts';
@@ -219,6 +220,7 @@ export const limitRows: Readonly<Record<string, readonly Row[]>> = {
     ['Pause between two polls of a room', time(pollLimits.lingerMs), 'The routing key is no longer active, and has only an affinity lease.'],
     ['SIP requests waiting for ENUM', `${count(pipelineLimits.pendingRequestsMax)}, shared`, 'Further requests that need a lookup are dropped.', 'sip_drops{waiting-for-enum}'],
     ['Drain', time(drainTimeoutMs), 'The peer stops although calls are still active.', 'drainTimeoutMs'],
+    ['Clients of `/readyz` that a peer tracks', `${count(sprayerWatchLimits.clientsMax)}, for ${time(sprayerWatchLimits.memoryMs)}`, 'A peer without an application does not stop before `drainQuietMs` has passed.', 'readiness_checks{clients-full}'],
   ],
   http: [
     ['Request line and headers', bytes(httpLimits.headBytesMax), 'The request gets 431.', 'http_faults{HTTP_HEAD_TOO_LARGE}'],

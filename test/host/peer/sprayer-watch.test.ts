@@ -53,4 +53,16 @@ describe('a draining peer without an application', () => {
     ['differs from one with a sidecar server', { kind: 'upstream' }, undefined],
   ];
   for (const [name, site, second] of rows) it(name, () => assert.equal(stopSecond(site), second));
+
+  it('counts the checks of the clients that it has no room for', () => {
+    const counters = new Counters();
+    const watch = new SprayerWatch({ application: { kind: 'none' } }, counters, () => 0);
+    const check = (client: number, nowMs: number): number => {
+      watch.checked(String(client), true, nowMs);
+      return counters.get('readiness_checks', 'clients-full');
+    };
+    const { clientsMax, memoryMs } = sprayerWatchLimits;
+    for (let client = 0; client < clientsMax; client++) check(client, 0);
+    assert.deepEqual([check(0, 0), check(clientsMax, 0), check(clientsMax, memoryMs)], [0, 1, 1]);
+  });
 });

@@ -129,6 +129,8 @@ export const clusterCounters: CounterTexts = {
     evicted`,
   overview_reports: `Queries for the cluster overview that another peer did not answer in time.
     unanswered`,
+  readiness_checks: `Requests for /readyz whose client the peer could not track, because its table was full.
+    clients-full`,
   seed_names: `Former members that the status can no longer report as not running, because their table was full.
     evicted`,
   trace: `Trace queries to other peers that got no response.
