@@ -7,7 +7,7 @@ import { rulesDigest } from '../../src/host/io/rules/index.ts';
 import { Certificates, withoutOpenssl } from '../host/io/accept/certificates.ts';
 import { section } from '../protocol/dcr/request.ts';
 import { temporaryTree } from '../support/file-tree.ts';
-import { endPeerProcess, startPeerProcess } from '../support/peers.ts';
+import { editPeerFile, endPeerProcess, startPeerProcess } from '../support/peers.ts';
 import { asked } from '../support/waiting.ts';
 import { Child } from './child.ts';
 import { run, type Outcome } from './recorded-output.ts';
@@ -96,6 +96,27 @@ describe('a key that needs a restart', () => {
     assert.notEqual(exitCode, 0);
     given.write('');
     await asked(async () => (await given.ask('status', '--check')).exitCode === 0);
+  });
+});
+
+describe('a reload that removes admin.token', () => {
+  it('is refused while the admin server listens beyond loopback, and the token stays in force', async (t) => {
+    const listen = { address: '0.0.0.0', port: 0 };
+    const sections = { application: { kind: 'embedded', module: 'demo' }, log: { level: 'fatal' } };
+    const peer = await startPeerProcess(t, 'peer-1', {
+      ...sections,
+      admin: { listen, token: secret },
+    });
+    const admin = `http://${peer.admin.replace('0.0.0.0', '127.0.0.1')}`;
+    const headers = { authorization: `Bearer ${secret}` };
+    // This file is valid, but its new address would apply only after a restart.
+    await editPeerFile(peer, { admin: { listen: { ...listen, address: '127.0.0.1' } } });
+
+    const response = await fetch(`${admin}/reload`, { method: 'POST', headers });
+    assert.match(await response.text(), /admin\.token is missing, but .* listens on 0\.0\.0\.0;/u);
+    assert.equal(response.status, 422);
+    assert.equal((await fetch(`${admin}/status`)).status, 401);
+    assert.equal((await fetch(`${admin}/status`, { headers })).status, 200);
   });
 });
 
