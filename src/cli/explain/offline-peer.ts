@@ -80,6 +80,7 @@ export async function createOfflinePeer(
       setPeers: ignore,
       sendNote: ignore,
       sendTables: () => false,
+      ask: (_asks: unknown, done: (found: undefined) => void) => done(undefined),
       isUp: () => true,
       isSilent: () => false,
       isCongested: () => false,

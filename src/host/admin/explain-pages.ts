@@ -22,7 +22,7 @@ export interface ExplainSource {
     client: Source | undefined,
     listener?: string,
   ): Promise<Explanation | string>;
-  locate(key: string, pool: string): LocatedKey;
+  locate(key: string, pool: string): Promise<LocatedKey>;
 }
 
 /** `POST /explain?from=HOST:PORT&listener=NAME` with a request as its body, and `GET /locate?key=KEY&pool=NAME`. */
@@ -49,9 +49,9 @@ async function explained(source: ExplainSource, { query, body }: AdminRequest): 
   return typeof found === 'string' ? json(422, { error: found }) : json(200, found);
 }
 
-function located(source: ExplainSource, query: AdminRequest['query']): Answer {
+async function located(source: ExplainSource, query: AdminRequest['query']): Promise<Answer> {
   const key = query.get('key');
   if (key === undefined || key === '') return json(400, { error: 'expected /locate?key=KEY' });
   const pool = poolParameter(query) ?? defaultPool;
-  return typeof pool === 'string' ? json(200, source.locate(key, pool)) : pool;
+  return typeof pool === 'string' ? json(200, await source.locate(key, pool)) : pool;
 }

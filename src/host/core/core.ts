@@ -1,3 +1,4 @@
+import type { KeyDigest } from '../../base/key-digest.ts';
 import { answerOf } from '../../cluster/messages/index.ts';
 import type { Config } from '../config/index.ts';
 import type { KnownPeer } from '../../observability/diagnostics/explain/index.ts';
@@ -10,6 +11,7 @@ import {
 } from '../../observability/diagnostics/trace/index.ts';
 import type { LinkHandler } from '../io/link/link.ts';
 import { compareRings } from '../../cluster/routing/ring-comparison.ts';
+import { shortDigest } from '../../protocol/ring/index.ts';
 import type { ApplicationOutlet } from './application.ts';
 import { ClusterNode } from './cluster-node.ts';
 import { Features } from './features.ts';
@@ -112,6 +114,7 @@ export class Core extends ClusterNode {
         isReached: (instance) => isDirect(instance) || world.links.isUp(instance),
         isSilent: (instance) => !isDirect(instance) && world.links.isSilent(instance),
         numberKnown: (number) => world.rules.numberKnown(number),
+        primaryAt: this.primaryAt,
         ...(engines.isConfigured && { engines }),
       },
       ...(config.rules.script !== undefined && { script: { isRun: false } }),
@@ -132,6 +135,19 @@ export class Core extends ClusterNode {
       },
     };
   }
+
+  /** Asks an instance for the primary of a session. Resolves to undefined if it runs no module or knows of none. */
+  readonly primaryAt = async (instance: string, key: KeyDigest): Promise<string | undefined> => {
+    const { self, instances } = this.view();
+    if (instances.get(instance)?.sessions !== 'module') return undefined;
+    const digest = shortDigest(key);
+    if (instance === self) return this.sessions?.store.whereIs(digest);
+    return new Promise((resolve) => {
+      this.messenger.query([instance], { kind: 'find-primary', digest }, (found) =>
+        resolve(found?.instance),
+      );
+    });
+  };
 
   #subscribe(): void {
     const { dispatcher, sip, world } = this;

@@ -27,7 +27,11 @@ import { packageVersion } from '../package.ts';
 import { lacksVrrpSocket } from '../io/vrrp-socket.ts';
 import { instanceNameOf, livingPeers, memberStatus } from '../../cluster/view/index.ts';
 import type { Core } from '../core/core.ts';
-import { explain, locateText } from '../../observability/diagnostics/explain/index.ts';
+import {
+  explain,
+  forwardedLocation,
+  locateText,
+} from '../../observability/diagnostics/explain/index.ts';
 import { missingPoolWarnings, servedPools } from '../../observability/diagnostics/missing-pools.ts';
 import { overviewLimits } from '../../observability/status/limits.ts';
 import { ClusterTrace } from '../../observability/diagnostics/trace/cluster-trace.ts';
@@ -70,7 +74,10 @@ export function createAdmin(
         : 'this peer is still starting; try again in a moment';
     },
     locate: (key, pool) =>
-      locateText(core.keySelector.keys.spellingOf(key), pool, view(), core.affinity.keyOverrides),
+      forwardedLocation(
+        locateText(core.keySelector.keys.spellingOf(key), pool, view(), core.affinity.keyOverrides),
+        core,
+      ),
   };
   const trace = { self: config.name, clock, counters, links, members, view, local: core.trace };
   const overview = overviewSource({ clock, counters, links, monitor: core.monitor, run: inSlices });

@@ -32,6 +32,7 @@ import type { Surroundings } from './recording-ports.ts';
 import type { SavedRequest } from './saved-request.ts';
 import { explainedPool } from './seen-pool.ts';
 import { whyInvalid } from './seen-session.ts';
+import { forwardedLocation, forwardedRun } from './session-forwarding.ts';
 import { summaryOf } from './summary.ts';
 import { TracedKeys, type TracedRun } from './traced-keys.ts';
 import { anyOf, preferredRing, whatIfOutcomes, widenRoundRobin } from './what-if.ts';
@@ -87,7 +88,7 @@ export async function explainHttp(
   if (remote === undefined) return 'this peer has no HTTP listener (http.listeners)';
 
   const view = parts.view();
-  const first = await runIn(view);
+  const first = await forwardedRun(await runIn(view), surroundings);
   const { outcome, digest, keys, queried } = first;
   const explained = {
     protocol: 'http',
@@ -100,7 +101,12 @@ export async function explainHttp(
     steps: keys.steps,
     ...(digest === ''
       ? {}
-      : { key: locationOfKey(digest, keys.textOf(digest), view, parts.keyOverrides) }),
+      : {
+          key: await forwardedLocation(
+            locationOfKey(digest, keys.textOf(digest), view, parts.keyOverrides),
+            surroundings,
+          ),
+        }),
     ring: ringOf(view.ring),
     asks: queried,
     outcome,

@@ -41,6 +41,7 @@ import type { SavedRequest } from './saved-request.ts';
 import { syntheticArrival } from './synthetic-arrival.ts';
 import { seenFlow, seenStamp } from './seen-session.ts';
 import { explainedPool } from './seen-pool.ts';
+import { forwardedLocation, forwardedRun } from './session-forwarding.ts';
 import { summaryOf } from './summary.ts';
 import { TracedKeys, type TracedRun } from './traced-keys.ts';
 import { whatIfOutcomes, widenRoundRobin } from './what-if.ts';
@@ -79,7 +80,7 @@ export async function explainSip(
   statedSource: Source | undefined,
   scene: SipScene,
 ): Promise<Explanation | string> {
-  const { options, stampKeys } = scene;
+  const { options, stampKeys, surroundings } = scene;
   const { names, stamper, keyOverrides } = options;
   const view = options.view();
   const parsed = parseSipMessage(saved.bytes);
@@ -90,9 +91,10 @@ export async function explainSip(
   const arrival = syntheticArrival(message, source, names, view, options.trunks, scene.listener);
   if (typeof arrival === 'string') return arrival;
 
-  const first = await run(message, arrival, options, scene);
-  const anew = isRemembered(first)
-    ? await run(message, arrival, withoutMemory(options), scene)
+  const selected = await run(message, arrival, options, scene);
+  const first = await forwardedRun(selected, surroundings);
+  const anew = isRemembered(selected)
+    ? await forwardedRun(await run(message, arrival, withoutMemory(options), scene), surroundings)
     : undefined;
   const latest = anew ?? first;
   const { keys, digest } = latest;
@@ -122,7 +124,12 @@ export async function explainSip(
     steps: keys.steps,
     ...(digest === ''
       ? {}
-      : { key: locationOfKey(digest, keys.textOf(digest), view, keyOverrides) }),
+      : {
+          key: await forwardedLocation(
+            locationOfKey(digest, keys.textOf(digest), view, keyOverrides),
+            surroundings,
+          ),
+        }),
     ...(anew === undefined ? {} : { anew: anew.outcome }),
     ring: ringOf(view.ring),
     asks: first.queried,

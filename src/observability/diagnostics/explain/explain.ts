@@ -28,8 +28,9 @@ const noRequestFound =
  * overlays. The run is repeated with modified cluster views to show the result if the chosen instance were draining or
  * gone.
  *
- * An explanation has no side effects: no message is sent, no state is stored and no metric is counted. Other peers are
- * therefore not queried. The result lists the peers that would be, and assumes that they have no entry.
+ * An explanation stores no routing decision and counts no request. It therefore skips the pipeline's queries to other
+ * peers. The result lists the peers that would be queried, and assumes that they have no entry. Only an instance with a
+ * module is asked where it would forward the request (`session-forwarding.ts`).
  *
  * @param text any text that contains the request, which {@link savedRequest} extracts
  * @param statedSource the source address of the request; by default it is taken from the capture or the request

@@ -4,3 +4,4 @@ export { locateText } from './key-location.ts';
 export { hasRequestLine, savedRequest, savedRequestAt } from './saved-request.ts';
 export { fateOf, poolText, quoted } from './summary.ts';
 export { plainRequest } from './plain-request.ts';
+export { forwardedLocation } from './session-forwarding.ts';

@@ -8,7 +8,7 @@ import type { SipDestination, SipTarget } from '../../../proxy/sip-proxy/sip-tar
 import type { Outcome } from './explanation.ts';
 import type { Query } from '../../../cluster/messages/index.ts';
 
-/** The read-only queries that a dry run makes about links and number lookups. */
+/** The read-only queries that a dry run makes about links, number lookups and sessions. */
 export interface Surroundings {
   /** The name of this peer. */
   readonly self: string;
@@ -17,6 +17,8 @@ export interface Surroundings {
   readonly isSilent: (instance: string) => boolean;
   /** Resolves when the lookup of a phone number for the rules has succeeded or failed. */
   readonly numberKnown: (number: string) => Promise<void>;
+  /** Asks an instance for the primary of a module's session, to which it would forward a request. */
+  readonly primaryAt?: (instance: string, digest: KeyDigest) => Promise<string | undefined>;
   /** Omitted without `media`. */
   readonly engines?: Pick<Engines, 'ranked'>;
 }

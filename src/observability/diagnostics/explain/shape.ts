@@ -9,7 +9,7 @@ export const keyDigest = text as z.ZodType as z.ZodType<KeyDigest>;
 
 /** The result of routing a request: where it is sent, or why it is not forwarded. */
 const outcome = z.discriminatedUnion('kind', [
-  /** `by` is a `RoutingReason` or an `HttpBasis`. `passedOver` lists the preferred instances that are unreachable. */
+  /** `by` is a `RoutingReason`, an `HttpBasis` or `session`. `passedOver` lists the preferred instances that are unreachable. */
   z.object({ kind: z.literal('instance'), instance: text, by: text, passedOver: texts }),
   /** No routing key determines the instance, so any of these can get the request. */
   z.object({ kind: z.literal('any'), instances: texts, by: text }),

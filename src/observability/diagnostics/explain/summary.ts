@@ -139,6 +139,7 @@ const reasons: Readonly<Record<string, Clause>> = {
   claim: ({ key }) =>
     `, ${key?.homeBy === 'pin' ? 'to which' : 'where'} the key ${keyText(key)} is ` +
     `${key?.homeBy === 'pin' ? 'pinned' : 'in use'}, although its owner on the ring is ${key?.owner ?? 'no instance'}`,
+  session: ({ key }) => `, where the module's session of the key ${keyText(key)} is now`,
   addressed: () => ', because its Route or Request-URI addresses that instance',
   'least-calls': () => ', which has the fewest calls for its weight now',
   'least-connections': ({ peer }) =>
