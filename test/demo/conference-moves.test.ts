@@ -33,3 +33,21 @@ it('the conference page counts every call that has stayed connected through the 
   join(a, 1);
   assert.match(pageAt('a', a), /moved back to a\.\s7 calls stayed connected/u);
 });
+
+it('the participants stay in the order of their arrival when a takeover reorders their dialogs', () => {
+  const values = new Map<string, unknown>();
+  const dialogs: unknown[] = [];
+  const session = { dialogs, get: values.get.bind(values), set: values.set.bind(values) };
+  const world = { now: () => dialogs.length, schedule: () => () => undefined };
+  const participants = new Participants(world as never, 'a', { changed: () => undefined } as never);
+  for (const id of ['ann', 'bob', 'cy']) {
+    dialogs.push({ id, method: 'INVITE', session });
+    participants.join(dialogs.at(-1) as never, id, `<sip:${id}@example.com>`);
+  }
+  // A session lists its dialogs in the order of their last change, such as the response to a re-INVITE.
+  dialogs.push(dialogs.shift());
+  assert.deepEqual(
+    participants.of(session as never).map(({ id }) => id),
+    ['ann', 'bob', 'cy'],
+  );
+});

@@ -38,6 +38,7 @@ it('the conference page follows calls, a drain and a crash in Chromium, and keep
     await page.locator('.instance', { hasNotText: instance! }).waitFor();
     await page.getByText('3 calls stayed connected').waitFor();
     assert.match(await focused(), /bob/u);
+    assert.match(await page.locator('tbody').innerText(), /ann@.*bob@.*cy@/su);
   }
 
   await page.setViewportSize({ width: 360, height: 640 });
