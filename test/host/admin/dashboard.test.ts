@@ -439,7 +439,7 @@ describe('what the dashboard is made of', () => {
       { peer: 'peer-1', hops: [invite, info, bye], omitted: 0, callsSinceMs: 0 },
     ]);
     const lanes = [...text.matchAll(/<b>(.*?)<small>(\w+)/g)].map((it) => it.slice(1).join(' '));
-    assert.deepEqual(lanes, ['192.0.2.9:5060 client', 'peer-1 peer', 'peer-1 instance']);
+    assert.deepEqual(lanes, ['192.0.2.9<wbr />:5060 client', 'peer-1 peer', 'peer-1 instance']);
     const arrows = [...text.matchAll(/arrow (\w+)" style="--from:(\d);--span:1">(\w+)/g)];
     assert.deepEqual(
       arrows.map(([, direction, lane, label]) => `${label} ${direction} ${lane}`),

@@ -19,12 +19,20 @@ export function sequenceDiagrams(peers: readonly TracedPeer[]): Html {
 
 function diagram({ title, steps }: CallFlow): Html {
   const lanes = lanesOf(steps);
-  const heads = lanes.map(({ role, name }) => markup`<b>${name}<small>${role}</small></b>`);
+  const heads = lanes.map(
+    ({ role, name }) => markup`<b>${breakable(name)}<small>${role}</small></b>`,
+  );
   return markup`<figure class="sequence" style="--lanes:${lanes.length}">
     <figcaption>${title}</figcaption>
     <div class="step"><span></span><div class="heads">${heads}</div></div>
     ${steps.map((step) => stepRow(step, lanes))}
   </figure>`;
+}
+
+/** Lets a narrow column break an address before its port, so that it does not break inside a number. */
+function breakable(name: string): Html {
+  const at = name.lastIndexOf(':');
+  return at < 0 ? markup`${name}` : markup`${name.slice(0, at)}<wbr />${name.slice(at)}`;
 }
 
 function lanesOf(steps: readonly FlowStep[]): readonly Lane[] {

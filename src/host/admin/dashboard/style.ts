@@ -80,19 +80,21 @@ form, .choice div { display: flex; flex-wrap: wrap; align-items: center; gap: .5
 .choice { padding-bottom: .6rem; border-bottom: 1px solid var(--line); } .choice div { min-width: 14rem; } .choice p { flex: 1 1 18rem; }
 input, textarea, button { padding: .45rem .75rem; border: 1px solid var(--line); border-radius: .4rem; background: var(--ground); color: inherit; font: inherit; }
 #went, #key { flex: 1 1 14rem; min-width: 0; max-width: 36rem; } [type=number] { width: 5.5rem; }
+.filter { display: flex; align-items: center; gap: .4rem; color: var(--soft); white-space: nowrap; } .filter input { width: 7rem; color: var(--text); }
+::placeholder { color: var(--soft); opacity: .85; }
 button { border-color: transparent; background: var(--accent); color: var(--card); font-weight: 600; cursor: pointer; }
 textarea, pre { width: 100%; font: .8125rem/1.5 ui-monospace, monospace; } pre { white-space: pre-wrap; }
 .answer, .notice { margin: .75rem 0; padding-left: .75rem; border-left: 3px solid var(--accent); } .answer { font-weight: 600; }
 .card dl { display: grid; grid-template-columns: max-content 1fr; gap: .2rem 1rem; } .card dt { color: var(--soft); }
 
 .sequence { margin-top: 1rem; padding-top: .75rem; border-top: 1px solid var(--line); overflow-x: auto; } figcaption { margin-bottom: .6rem; font-weight: 600; }
-.step { display: grid; grid-template-columns: 6.5rem minmax(calc(var(--lanes) * 3.2rem), 5fr) 2fr; align-items: end; color: var(--accent); }
+.step { display: grid; grid-template-columns: 6.5rem minmax(calc(var(--lanes) * 3.2rem), 5fr) 2fr; align-items: start; color: var(--accent); }
 .step.response { color: var(--ok); } .step.failure, .step.failure p { color: var(--critical); }
-.step time, .step p { color: var(--soft); font-size: .75rem; font-variant-numeric: tabular-nums; }
+.step time, .step p { padding-top: 1rem; color: var(--soft); font-size: .75rem; font-variant-numeric: tabular-nums; }
 .heads { display: grid; grid-template-columns: repeat(var(--lanes), minmax(0, 1fr)); }
 .heads b { margin: 0 3%; padding: .3rem .1rem; border: 1px solid var(--line); border-radius: .4rem; background: var(--ground); color: var(--text); font-size: .8125rem; font-weight: 600; text-align: center; }
 .lanes { position: relative; align-self: stretch; min-height: 2.1rem; background: linear-gradient(90deg, transparent calc(50% - 1px), var(--line) 0 calc(50% + 1px), transparent 0) 0 0 / calc(100% / var(--lanes)); }
-.arrow { position: absolute; bottom: .4rem; left: calc((var(--from) + .5) * 100% / var(--lanes)); width: calc(var(--span) * 100% / var(--lanes)); border-bottom: 2px solid; font-size: .75rem; font-weight: 600; text-align: center; white-space: nowrap; }
+.arrow { position: absolute; top: .5rem; left: calc((var(--from) + .5) * 100% / var(--lanes)); width: calc(var(--span) * 100% / var(--lanes)); border-bottom: 2px solid; font-size: .75rem; font-weight: 600; text-align: center; white-space: nowrap; }
 .response .arrow { border-bottom-style: dashed; }
 .arrow::after { content: ""; position: absolute; bottom: -6px; border: 5px solid transparent; }
 .arrow.right::after { right: -6px; border-left: 9px solid; } .arrow.left::after { left: -6px; border-right: 9px solid; }
@@ -102,13 +104,14 @@ textarea, pre { width: 100%; font: .8125rem/1.5 ui-monospace, monospace; } pre {
 @media (max-width: 46rem) {
   main { padding: .75rem; } header { padding: 0 .75rem; } nav { order: 1; width: 100%; }
   .banner { padding: 1rem; gap: .75rem; align-items: start; } .banner svg { width: 2rem; } .charts { gap: 0 .75rem; }
+  #went { flex-basis: 100%; } .filter { flex: 1 1 8rem; } .filter input { flex: 1; width: 0; }
   .card { margin-bottom: .75rem; } .figure .soft, h2 .soft { display: block; margin: 0; }
   thead, td:empty { display: none; } table, tbody { display: block; }
   tbody tr { display: grid; grid-template-columns: repeat(4, 1fr); gap: .4rem .5rem; padding: .6rem 1rem; }
   tbody tr > :is(th, td):is(th, td, .number) { width: auto; min-width: 0; padding: 0; text-align: left; }
   tbody th, .state { grid-column: span 2; } .action { align-self: end; } .bar { margin-left: 0; }
   [data-label]::before { content: attr(data-label); display: block; color: var(--soft); font-size: .6875rem; font-weight: 400; }
-  .step { grid-template-columns: minmax(calc(var(--lanes) * 3.2rem), 1fr); } .step > span, .step time { display: none; }
-  .step p { text-align: center; } .heads b { font-size: .6875rem; }
+  .step { grid-template-columns: minmax(calc(var(--lanes) * 3.2rem), 1fr); } .step > span, .step:not(:nth-of-type(2)) time { display: none; }
+  .step time, .step p { order: 1; padding-top: 0; text-align: center; } .heads b { font-size: .6875rem; }
 }
 `;

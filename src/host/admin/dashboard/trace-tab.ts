@@ -32,9 +32,9 @@ export function traceTab(queries: Queries, hasPools: boolean): Html {
       <h2><label for="went">Trace a recent call or HTTP request</label></h2>
       <form action="./">
         <input id="went" name="went" value="${went}" placeholder="Call-ID, number, IP or URL" />
-        <input name="status" value="${status}" aria-label="Status" placeholder="Status: failed, 5xx" size="16" />
-        <input name="trunk" value="${trunk}" aria-label="Trunk" placeholder="Trunk" size="10" />
-        <input name="since" value="${since}" aria-label="Since" placeholder="Since: 1h" size="10" /><button>Trace</button>
+        <label class="filter">Status <input name="status" value="${status}" placeholder="failed, 5xx" /></label>
+        <label class="filter">Trunk <input name="trunk" value="${trunk}" placeholder="name" /></label>
+        <label class="filter">Since <input name="since" value="${since}" placeholder="1h" /></label><button>Trace</button>
       </form>
       ${traced && sequenceDiagrams(traced)}
     </section>
