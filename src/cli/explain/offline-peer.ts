@@ -80,7 +80,7 @@ export async function createOfflinePeer(
       setPeers: ignore,
       sendNote: ignore,
       sendTables: () => false,
-      ask: (_asks: unknown, done: (found: undefined) => void) => done(undefined),
+      ask: (_asks: unknown, done: () => void): void => done(),
       isUp: () => true,
       isSilent: () => false,
       isCongested: () => false,
