@@ -80,6 +80,7 @@ export async function createOfflinePeer(
       setPeers: ignore,
       sendNote: ignore,
       sendTables: () => false,
+      ask: (_asks: unknown, done: () => void): void => done(),
       isUp: () => true,
       isSilent: () => false,
       isCongested: () => false,
