@@ -117,7 +117,8 @@ describe('Two processes of one peer', () => {
     await asked(async () => (await keysOfAll()).length === 2);
     for (const change of ['install', 'use']) {
       const body = JSON.stringify({ change, key: next.toString('base64') });
-      assert.equal((await fetchAdmin(url, { method: 'POST', body })).status, 200);
+      const { isDone } = await (await fetchAdmin(url, { method: 'POST', body })).json();
+      assert.equal(isDone, true);
     }
     await restart(peer);
     await asked(async () => (await keysOfAll()).length === 2);

@@ -47,6 +47,8 @@ export class KeyringFile {
     this.#file = new PersistedFile({
       folder,
       name: worker === undefined ? 'gossip-keys' : `gossip-keys-${worker}`,
+      // The first worker process holds the folder's lock for the whole peer.
+      ...(worker !== undefined && { beforeWrite: () => Promise.resolve() }),
       bytesMax: fileBytesMax,
       counters,
       counter: 'keyring_files',
