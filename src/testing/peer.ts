@@ -2,7 +2,7 @@ import { Counters } from '../base/counters.ts';
 import { pauseLimits } from '../base/limits.ts';
 import { RequestCounts } from '../base/request-counts.ts';
 import type { ClusterView, InstanceStatus } from '../cluster/view/index.ts';
-import { copyKey, differentKeys, isReloadable, type Config } from '../host/config/index.ts';
+import { copyKey, differentKeys, isLiveChange, type Config } from '../host/config/index.ts';
 import type { Application } from '../host/core/application.ts';
 import { Core } from '../host/core/core.ts';
 import { MonitoredSipServers, sipServerOptionsOf } from '../host/core/sip-servers.ts';
@@ -219,8 +219,10 @@ export class SimulatedPeer<Handle> extends SimulatedProcess implements Host, Lin
   /** Applies the reloadable keys of a changed configuration file. */
   reload(next: Config): void {
     const { core } = this;
-    const keys = differentKeys(core.config, next).filter(isReloadable);
-    for (const key of keys) copyKey(key, next, core.config);
+    const { config } = core;
+    const keys = differentKeys(config, next).filter((key) => isLiveChange(key, config, next));
+    for (const key of keys) copyKey(key, next, config);
+    if (keys.includes('stamps.keys')) core.stampRotation.apply();
     if (keys.length > 0) core.configChanged(keys);
   }
 

@@ -5,7 +5,7 @@ import { rowNamed, withScript } from '../scenarios/options.ts';
 import { bySuite, suite } from '../support/suite.ts';
 import { overlappingHistory } from './embedded/histories.ts';
 import { allKinds } from './faults.ts';
-import { describeSite, historyOf, type Fault, type History } from './history.ts';
+import { describeSite, historyOf, withOperations, type Fault, type History } from './history.ts';
 import {
   outcomeOf,
   report,
@@ -14,6 +14,7 @@ import {
   shrink,
   simulate,
   simulatedChoices,
+  withSelectedFaults,
 } from './play.ts';
 import { regressions } from './regressions.ts';
 
@@ -22,7 +23,8 @@ const isPartial = 'SAILRING_CHAOS_SEEDS' in process.env;
 describe('the guarantees hold ten seconds after overlapping faults', () => {
   for (const seed of seedsOf(bySuite({ full: 4, release: 60 }))) {
     const drawn = selectedHistory(seed, simulatedChoices);
-    const history = seed % 2 === 0 ? { ...drawn, row: withScript(drawn.row) } : drawn;
+    const scripted = seed % 2 === 0 ? { ...drawn, row: withScript(drawn.row) } : drawn;
+    const history = seed % 4 < 2 ? withSelectedFaults(withOperations(scripted)) : scripted;
     it(describeSite(history), async () => {
       const outcome = await simulate(history);
       const first = outcome.violations.find((it) => !it.isOfService);
@@ -33,7 +35,8 @@ describe('the guarantees hold ten seconds after overlapping faults', () => {
 
 describe('an embedded module loses nothing in overlapping faults', { skip: isPartial }, () => {
   for (const seed of seedsOf(bySuite({ full: 4, release: 24 }))) {
-    const history = overlappingHistory(seed);
+    const drawn = overlappingHistory(seed);
+    const history = seed % 4 < 2 ? withOperations(drawn) : drawn;
     it(describeSite(history), async () => {
       const outcome = await outcomeOf(history);
       const [first] = outcome.violations;

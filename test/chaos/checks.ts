@@ -73,6 +73,7 @@ export async function* check(evidence: Evidence): Violations {
   yield* liveCalls(evidence);
   yield* liveRingingCalls(evidence);
   yield* resumeTraffic(evidence);
+  yield* await evidence.nemesis.violations();
   yield* bannedRequests(evidence);
   yield* scriptViolations(evidence);
   yield* accountTraffic(evidence);
@@ -489,7 +490,7 @@ async function* rightBans({ rig, workload: { office } }: Evidence): Violations {
     yield { kind: 'new-call-fails', text: `a REGISTER of the office got ${status}` };
 }
 
-/** At no time has a ban dropped anything but a REGISTER of the guesser or of the mistyped phone. */
+/** At no time has a ban dropped anything but a REGISTER of the guesser or of the mistyped phone, or a request under a manual ban. */
 function* bannedRequests({ rig, workload: { office }, insight }: Evidence): Iterable<Violation> {
   const culprits = [office?.guesser, office?.mistyped];
   const callIds = new Set(
@@ -497,6 +498,7 @@ function* bannedRequests({ rig, workload: { office }, insight }: Evidence): Iter
       method === 'REGISTER' && sent !== undefined && culprits.includes(sent.party) ? callId : [],
     ),
   );
+  for (const { callId } of rig.journal.dropped) callIds.add(callId);
   for (const { method, callId } of insight.bannedRequests) {
     if (callIds.has(callId)) continue;
     yield {

@@ -4,7 +4,7 @@ import { bySuite } from '../support/suite.ts';
 import { databaseHistory } from './database/histories.ts';
 import type { Safeguard } from './database/safeguards.ts';
 import type { ViolationKind } from './evidence.ts';
-import { describeSite } from './history.ts';
+import { describeSite, withOperations } from './history.ts';
 import { outcomeOf, report, seedsOf, shrink } from './play.ts';
 
 /** In this seed, an alarm comes due while its session is away, and the session later begins again at that instance. */
@@ -15,13 +15,11 @@ const unlinkedStartSeed = 270_108_318;
 const stalledWriteSeed = 270_111_220;
 
 describe('a module with a database loses nothing in overlapping faults', () => {
-  for (const seed of [
-    ...seedsOf(bySuite({ full: 15, release: 60 })),
-    returningAlarmSeed,
-    unlinkedStartSeed,
-    stalledWriteSeed,
+  const drawn = seedsOf(bySuite({ full: 15, release: 60 })).map((seed) => databaseHistory(seed));
+  for (const history of [
+    ...drawn.map((it) => (it.seed % 4 < 2 ? withOperations(it) : it)),
+    ...[returningAlarmSeed, unlinkedStartSeed, stalledWriteSeed].map((it) => databaseHistory(it)),
   ]) {
-    const history = databaseHistory(seed);
     it(describeSite(history), async () => {
       const outcome = await outcomeOf(history);
       const [first] = outcome.violations;

@@ -67,6 +67,8 @@ export type ViolationKind =
   | 'key-stays-at-draining'
   | 'drain-never-ends'
   | 'wrong-bans'
+  | 'wrong-manual-bans'
+  | 'stamp-rejected'
   | 'rejected-request-served'
   | 'split-decision'
   | 'honest-request-banned'

@@ -1,12 +1,12 @@
-import assert from 'node:assert/strict';
 import type { SimulatedDatabase } from '../../src/testing/database.ts';
 import type { Deployment, Party } from '../scenarios/rig/deployment.ts';
+import { ManualBanning, rotateStampKey, simulatorOf } from '../scenarios/rig/operations.ts';
 import { ruleFile } from '../scenarios/rig/plan.ts';
 import type { Rig } from '../scenarios/rig/rig.ts';
-import { SimulatedDeployment } from '../scenarios/rig/simulated-deployment.ts';
 import type { SimulatedEngine } from '../sim/site/simulated-engine.ts';
 import { StrictAgent } from '../sim/site/strict-agent.ts';
 import { hostOf, type Barrier } from '../sim/site/wire.ts';
+import type { Violation, ViolationKind } from './evidence.ts';
 import { Dice, type Fault, type History } from './history.ts';
 
 /** A fault as it happened. */
@@ -32,6 +32,8 @@ interface Stage {
   readonly server: Party;
   readonly forMs: number;
   readonly outage: Outage;
+  /** Adds a check of the fault's own, which runs when the cluster has recovered. */
+  readonly checkLater: (kind: ViolationKind, check: () => string[] | Promise<string[]>) => void;
 }
 
 interface Definition {
@@ -53,6 +55,7 @@ const sprayerMs = 1_000;
 const supervisorMs = 300;
 /** The time for which a disabled instance keeps its sessions. */
 const quiesceMs = 2_000;
+const bannedRequestCount = 20;
 
 async function killAndStart({ rig, deployment, peer, forMs }: Stage): Promise<void> {
   deployment.killPeer(peer, 'process');
@@ -69,14 +72,9 @@ async function switchOff(
   for (const { name } of servers) await deployment.startServer(name);
 }
 
-function simulated({ deployment }: Pick<Stage, 'deployment'>): SimulatedDeployment {
-  assert.ok(deployment instanceof SimulatedDeployment, 'only the simulator has this fault');
-  return deployment;
-}
-
 /** Cuts the link between two peers for all their worker processes. */
 async function cut(stage: Stage, isOneWay: boolean): Promise<void> {
-  const { site } = simulated(stage);
+  const { site } = simulatorOf(stage);
   const { links } = site.cluster.peer(stage.peer).environment;
   const [senders = [], receivers = []] = stage.peers.map((peer) => site.processesOf(peer));
   const pairs = senders.flatMap((from) => receivers.map((to) => [from, to] as const));
@@ -84,13 +82,13 @@ async function cut(stage: Stage, isOneWay: boolean): Promise<void> {
     if (isOneWay) links.block(to, from);
     else links.cut(from, to);
   }
-  simulated(stage).linksReturnAtMs.push(stage.deployment.nowMs + stage.forMs);
+  simulatorOf(stage).linksReturnAtMs.push(stage.deployment.nowMs + stage.forMs);
   await stage.rig.pass(stage.forMs);
   for (const pair of pairs) links.join(...pair);
 }
 
 async function divide(stage: Stage): Promise<void> {
-  const { site } = simulated(stage);
+  const { site } = simulatorOf(stage);
   const side = stage.peers.flatMap((peer) => site.processesOf(peer));
   site.cluster.divide(side, stage.forMs, partitionNoticedMs);
   await stage.rig.pass(stage.forMs);
@@ -98,7 +96,7 @@ async function divide(stage: Stage): Promise<void> {
 
 /** Blocks SIP between different hosts while another part of a fault lasts. */
 async function blockSip(stage: Stage, barrier: Barrier, lasting: Promise<void>): Promise<void> {
-  const { barriers } = simulated(stage).site.wire;
+  const { barriers } = simulatorOf(stage).site.wire;
   const betweenHosts: Barrier = (from, to) =>
     hostOf(from) === hostOf(to) ? undefined : barrier(hostOf(from), hostOf(to));
   barriers.add(betweenHosts);
@@ -107,7 +105,7 @@ async function blockSip(stage: Stage, barrier: Barrier, lasting: Promise<void>):
 }
 
 function setClock(stage: Stage, aheadMs: number): void {
-  const { site } = simulated(stage);
+  const { site } = simulatorOf(stage);
   const { clocksAheadMs } = site.cluster.peer(stage.peer).environment;
   for (const name of site.processesOf(stage.peer)) clocksAheadMs.set(name, aheadMs);
 }
@@ -156,7 +154,7 @@ function ofDatabase(
   return {
     strikes,
     async inject(stage) {
-      const database = simulated(stage).site.cluster.database!;
+      const database = simulatorOf(stage).site.cluster.database!;
       set(database, true, stage);
       await stage.rig.pass(stage.forMs);
       set(database, false, stage);
@@ -201,7 +199,7 @@ const definitions = {
     async inject(stage) {
       const { rig, deployment } = stage;
       const known = deployment.servers.length;
-      const ready = simulated(stage).addPeer();
+      const ready = simulatorOf(stage).addPeer();
       for (const server of deployment.servers.slice(known)) rig.attach(server);
       await ready;
     },
@@ -236,7 +234,7 @@ const definitions = {
   'packet-loss': {
     strikes: 'cluster',
     async inject(stage) {
-      const { wire } = simulated(stage).site;
+      const { wire } = simulatorOf(stage).site;
       wire.weather = { ...wire.weather, loss: lostPacketShare };
       await stage.rig.pass(stage.forMs);
       wire.weather = { ...wire.weather, loss: 0 };
@@ -267,7 +265,7 @@ const definitions = {
   unplug: {
     strikes: 'peer',
     async inject(stage) {
-      const { site } = simulated(stage);
+      const { site } = simulatorOf(stage);
       const barrier: Barrier = (...hosts) => (hosts.includes(stage.peer) ? 'lost' : undefined);
       site.unplugged.add(stage.peer);
       site.cluster.clock.after(sprayerMs, () => site.checkHealth());
@@ -351,7 +349,7 @@ const definitions = {
     strikes: 'server',
     async inject(stage) {
       const { rig, deployment, server, forMs } = stage;
-      await simulated(stage).disable(server.name, quiesceMs);
+      await simulatorOf(stage).disable(server.name, quiesceMs);
       await rig.pass(forMs);
       await deployment.enable(server.name);
     },
@@ -418,6 +416,30 @@ const definitions = {
   'database-jitter': ofDatabase(
     (it, isOn, { forMs }) => (it.jitterMs = isOn ? jittersMs[forMs % jittersMs.length]! : 0),
   ),
+  'stamp-rotation': {
+    strikes: 'cluster',
+    async inject(stage) {
+      const { rig, deployment, forMs, checkLater } = stage;
+      const stepMs = forMs / (deployment.peers.length + 1);
+      const refusals = await rotateStampKey(rig, () => rig.pass(stepMs));
+      checkLater('wrong-state', () => refusals);
+      checkLater('stamp-rejected', () => simulatorOf(stage).rejectedStamps());
+    },
+  },
+  /** The first bans begin before all other faults, so every peer must enforce them at all times. */
+  'manual-bans': {
+    strikes: 'cluster',
+    async inject({ rig, forMs, checkLater }) {
+      const banning = new ManualBanning(rig);
+      await banning.begin();
+      for (let turn = 0; turn < bannedRequestCount; turn++) {
+        banning.sendBannedRequest();
+        await rig.pass(forMs / bannedRequestCount);
+      }
+      await banning.change();
+      checkLater('wrong-manual-bans', () => banning.violations());
+    },
+  },
 } satisfies Record<string, Definition>;
 
 export type FaultKind = keyof typeof definitions;
@@ -435,9 +457,14 @@ export const databaseFaults: readonly FaultKind[] = [
 ];
 /** The faults that only `single-faults.test.ts` and the histories in `database/` play. */
 const clusterStops: readonly FaultKind[] = ['servers-pause', 'restart-all'];
+/** The procedures of an operator that `withOperations` adds to a history. */
+const operations: readonly FaultKind[] = ['stamp-rotation', 'manual-bans'];
 /** The faults of all layouts with servers. */
 export const allKinds = (Object.keys(definitions) as FaultKind[]).filter(
-  (kind) => ![...sessionMoves, ...layoutFaults, ...databaseFaults, ...clusterStops].includes(kind),
+  (kind) =>
+    ![...sessionMoves, ...layoutFaults, ...databaseFaults, ...clusterStops, ...operations].includes(
+      kind,
+    ),
 );
 export const engineFaults = allKinds.filter((kind) => definitions[kind].strikes === 'engine');
 /** The faults that divide the peers into two sides. */
@@ -485,6 +512,7 @@ export class Nemesis {
   readonly #rig: Rig;
   readonly #history: Pick<History, 'seed' | 'hostCount' | 'faults'>;
   readonly #dice: Dice;
+  readonly #checks: Parameters<Stage['checkLater']>[] = [];
 
   constructor(rig: Rig, history: Pick<History, 'seed' | 'hostCount' | 'faults'>) {
     this.#rig = rig;
@@ -495,6 +523,14 @@ export class Nemesis {
   /** Resolves when all faults have ended. */
   async run(): Promise<void> {
     await Promise.all(this.#history.faults.map((fault) => this.#inject(fault)));
+  }
+
+  /** Runs the checks that the faults have added. */
+  async violations(): Promise<Violation[]> {
+    const found: Violation[] = [];
+    for (const [kind, check] of this.#checks)
+      for (const text of await check()) found.push({ kind, text });
+    return found;
   }
 
   /** Returns the faults of these kinds that were active at some time of a period. */
@@ -539,7 +575,8 @@ export class Nemesis {
     };
     if (!this.#isPossible(outage)) return;
     this.outages.push(outage);
-    await inject({ rig, deployment, peer, peers, server, forMs, outage });
+    const checkLater: Stage['checkLater'] = (...check) => void this.#checks.push(check);
+    await inject({ rig, deployment, peer, peers, server, forMs, outage, checkLater });
     outage.toMs = deployment.nowMs;
   }
 

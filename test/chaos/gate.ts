@@ -21,10 +21,12 @@ const prohibitions: Readonly<Record<string, readonly ViolationKind[]>> = {
   'a peer leaks a secret': ['password-leaks', 'topology-leaks', 'point-leaks'],
   "a request opens another's session": ['write-in-other-session', 'former-cookie-opens'],
   'a request passes the script that has rejected it': ['rejected-request-served'],
+  'a peer rejects the stamp of another': ['stamp-rejected'],
   'a peer throws': ['defect'],
   'the peers do not converge': [
     'tables-differ',
     'wrong-state',
+    'wrong-manual-bans',
     'wrong-registration',
     'trunk-count-leaks',
     'drain-never-ends',

@@ -111,15 +111,18 @@ const firstHourSeed = 13;
 const variantShare = 1 / 3;
 /** The share of the histories with `lostCalls=recover` that have resume points. */
 const resumeShare = 0.5;
+/** The index of the first operation. It is above that of any drawn fault. */
+const operationIndex = 100;
 const clockErrorsMs = [3_000, 20_000, 300_000, 3_600_000];
 
 /** A stream of random choices. Each purpose has its own, so that removing a fault does not change the workload. */
 export class Dice {
   readonly next: () => number;
 
-  constructor(seed: number, purpose: 'history' | 'workload' | 'frames' | 'further') {
+  constructor(seed: number, purpose: 'history' | 'workload' | 'frames' | 'further' | 'operations') {
     const at = ['history', 'workload', 'frames'].indexOf(purpose);
-    this.next = seededRandom(at < 0 ? 2 ** 30 + seed : 3 * seed + at);
+    const offset = purpose === 'further' ? 2 ** 30 : 2 ** 29;
+    this.next = seededRandom(at < 0 ? offset + seed : 3 * seed + at);
   }
 
   /** Returns an integer from `min` up to, but not including, `max`. */
@@ -183,6 +186,19 @@ export function historyOf(seed: number, choices: Choices): History {
   const allowsKeys = row.attempt !== 'rejected' && row.attempt !== 'stalled';
   const hasPoints = row.lostCalls === 'recover' && allowsKeys && further.chance(resumeShare);
   return withHealthPage(hasPoints ? withResumePoints(variant, further) : variant, further);
+}
+
+/** Adds a rotation of the stamp key and manual bans. All else in the history stays as its seed has drawn it. */
+export function withOperations(history: History): History {
+  const { seed, faults, busyMs, lull } = history;
+  const dice = new Dice(seed, 'operations');
+  const rotation = { atMs: afterLull(dice.between(calmMs, busyMs / 2), lull), forMs: busyMs / 2 };
+  const bans = { atMs: 0, forMs: afterLull(dice.between(calmMs, busyMs - calmMs), lull) };
+  const added = [
+    { kind: 'stamp-rotation' as const, ...rotation },
+    { kind: 'manual-bans' as const, ...bans },
+  ].map((it, at): Fault => ({ ...it, index: operationIndex + at, target: 0, other: 1 }));
+  return { ...history, faults: [...faults, ...added] };
 }
 
 /** Only the rows with `web=rules` set `health.drainStatuses`. */

@@ -3,7 +3,7 @@ import { withLoad, withScript } from '../scenarios/options.ts';
 import { nameOfFault, overlappingHistory, singleFaultHistory } from './embedded/histories.ts';
 import type { ViolationKind } from './evidence.ts';
 import { allowances, harmsOf, Series, type Allowance } from './gate.ts';
-import type { History } from './history.ts';
+import { withOperations, type History } from './history.ts';
 import { installedHistory, nameOfCase } from './installed/histories.ts';
 import {
   coreChoices,
@@ -32,6 +32,7 @@ import type { Safeguard } from './database/safeguards.ts';
  *   --database     plays that layout with a database, and several faults for each seed
  *   --script       adds a routing script to the sites of any series, and calls that it rejects
  *   --busy         makes the peers share all calls in batches where they may, as they do at high rates
+ *   --operations   adds a rotation of the stamp key and manual bans to any series but --single
  *   --without NAME removes a safeguard of the database: fence, gate, callback-gate, ended-receipt or answer-receipt
  *   --fault NAME   plays only the seeds that have this fault
  *   --seed N       plays one seed, and prints its violations with the trace of the first one
@@ -48,6 +49,7 @@ const { values: options, positionals } = parseArgs({
     database: { type: 'boolean', default: false },
     script: { type: 'boolean', default: false },
     busy: { type: 'boolean', default: false },
+    operations: { type: 'boolean', default: false },
     without: { type: 'string' },
     fault: { type: 'string' },
     seed: { type: 'string' },
@@ -60,6 +62,7 @@ const histories = (options.seed === undefined ? seedsOf(200) : [Number(options.s
   .map(historyOfSeed)
   .map((history) => (options.script ? { ...history, row: withScript(history.row) } : history))
   .map((history) => (options.busy ? { ...history, row: withLoad(history.row) } : history))
+  .map((history) => (options.operations ? withSelectedFaults(withOperations(history)) : history))
   .filter(({ faults }) => !options.fault || faults.some(({ kind }) => kind === options.fault));
 const series = new Series(allowance());
 

@@ -86,7 +86,7 @@ async function start(
   needs: Scenario['needs'],
 ): Promise<{ rig: Rig; deployment: SimulatedDeployment }> {
   const plan = { ...planOf(row, simulatedPremises), ...needs };
-  const deployment = new SimulatedDeployment(plan, seed);
+  const deployment = new SimulatedDeployment(plan, seed, plan.hasRestarts);
   const rig = rigOf(row, deployment);
   // The modules start, and the gateways get their first probes.
   await rig.pass(1_000);

@@ -12,6 +12,7 @@ import type { Member, Party } from './rig/deployment.ts';
 import { hasFailedOver } from './rig/journal.ts';
 import { callback, closeLaterMs } from './rig/module-agent.ts';
 import { Office } from './rig/office.ts';
+import { ManualBanning, rotateStampKey, simulatorOf } from './rig/operations.ts';
 import type { Plan } from './rig/plan.ts';
 import type { Conversation, PlacedCall, Rig, User } from './rig/rig.ts';
 import { SimulatedDeployment } from './rig/simulated-deployment.ts';
@@ -431,6 +432,31 @@ scenario('ban', async (rig) => {
     rig.expect(status === undefined, `a banned REGISTER got ${status}`);
 }).without(...similar, { caller: 'account' }, { attempt: 'rejected' }, { attempt: 'stalled' });
 
+// The first peer misses the change, so its file is outdated when all peers restart.
+scenario(
+  'manual-ban',
+  async (rig) => {
+    const { deployment, journal } = rig;
+    const kill = (peer: string): void => {
+      journal.deadPeers.set(peer, deployment.nowMs);
+      deployment.killPeer(peer, 'process');
+    };
+    const banning = new ManualBanning(rig);
+    await banning.begin();
+    banning.sendBannedRequest();
+    kill(deployment.peers[0]!);
+    await banning.change();
+    await rig.pass(spreadMs);
+    for (const peer of deployment.peers.slice(1)) kill(peer);
+    await rig.pass(spreadMs);
+    await Promise.all(deployment.peers.map((peer) => deployment.startPeer(peer)));
+    await rig.pass(spreadMs);
+    rig.violations.push(...(await banning.violations()));
+    await rig.hangUp(await rig.establish([rig.dial(banning.pardoned, rig.inside())]));
+  },
+  { hasRestarts: true },
+).without(...similar, { instances: 'sidecar' }, { instances: 'embedded' }, { caller: 'account' });
+
 async function exchangeMessages(rig: Rig, count: number, user: User): Promise<void> {
   const routes = [];
   while (routes.length < count) routes.push(await rig.outside(user));
@@ -831,6 +857,48 @@ scenario('engine-pauses', async (rig) => {
   await converse(rig, conversations);
   await rig.hangUp(conversations);
 }).without(...similar, ...firstAttemptWorks, { media: 'direct' });
+
+// All that begins after one reload goes on after the next, and the first calls and sessions outlast all reloads.
+scenario('stamp-rotation', async (rig) => {
+  const lasting = await rig.establish([...rig.dialIn(2), ...(await rig.dialOut(2))]);
+  const binding = await rig.register();
+  const browser = rig.browser();
+  const home = await browser.visit('/login');
+  const begin = async (): Promise<() => Promise<void>> => {
+    const dialBoth = async (user: User): Promise<PlacedCall[]> => [
+      ...rig.dialIn(1, user),
+      ...(await rig.dialOut(1, user)),
+    ];
+    const challenged = rig.dialIn(1, challenges);
+    await rig.finish('a call without credentials', callsOf(challenged), 401);
+    const cancelled = await dialBoth(neverAnswers);
+    const answered = await dialBoth({ behaviour: () => ({ ringMs: 800 }) });
+    await rig.pass(300);
+    return async () => {
+      const toPhone = rig.dial(binding.registrar, binding);
+      await cancel(rig, cancelled);
+      await rig.hangUp([
+        ...(await authenticate(rig, challenged)),
+        ...(await rig.establish([...answered, toPhone])),
+      ]);
+      const instance = await browser.visit('/page');
+      rig.expect(instance === home, `a session moved from ${home} to ${instance}`);
+    };
+  };
+  let finish = await begin();
+  const refusals = await rotateStampKey(rig, async () => {
+    await finish();
+    for (const side of ['caller', 'callee'] as const) {
+      const requests = lasting.map((it) => rig.sendInDialog(it[side], 'INVITE'));
+      await rig.finish(`a re-INVITE of the ${side}`, requests, 200);
+      await rig.pass(600);
+    }
+    finish = await begin();
+  });
+  await finish();
+  await rig.hangUp(lasting);
+  rig.violations.push(...refusals, ...simulatorOf(rig).rejectedStamps());
+}).without(...similar, { attempt: 'rejected' }, { attempt: 'stalled' });
 
 scenario('drain', async (rig) => {
   const isEmbedded = rig.plan.instances === 'embedded';

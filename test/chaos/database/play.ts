@@ -82,6 +82,7 @@ export async function simulateDatabase(history: History): Promise<Outcome> {
     for (const text of leftoversIn(cluster, digests))
       violations.push({ kind: 'memory-leaks', text });
     await visitAll('read');
+    violations.push(...(await nemesis.violations()));
   };
 
   cluster.database!.delayMs = delayMs;

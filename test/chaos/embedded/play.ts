@@ -66,6 +66,7 @@ export async function simulateEmbedded(history: History): Promise<Outcome> {
     if ([...check(records)].some(({ kind }) => kind === 'left-ringing'))
       await rig.pass(ringLimitMs);
     await readAll();
+    violations.push(...(await nemesis.violations()));
   };
 
   const { outages } = nemesis;

@@ -39,6 +39,8 @@ export interface Plan extends Premises {
   module?: CreateApplication;
   /** Whether simulated embedded instances keep their values in a database. */
   hasDatabase?: boolean;
+  /** Whether simulated peers restart, for which promises must settle while time passes. */
+  hasRestarts?: boolean;
   /** The dialogue of each call of the default module, which then uses `sailring/audio`. It needs `hasSdp`. */
   talk?: VoiceApplication['talk'];
   /** Whether the simulated user agents send SDP in every row. */

@@ -13,6 +13,8 @@ import type { Rules, SipSubject } from '../../../src/protocol/dcr/index.ts';
 import { discardBody, HeaderBlock, parseRequestHead } from '../../../src/protocol/http/index.ts';
 import { httpTimeouts } from '../../../src/protocol/http/limits.ts';
 import type { Ban } from '../../../src/host/features/bans/ban-list.ts';
+import type { ManualBans } from '../../../src/host/features/bans/manual-bans.ts';
+import { stateFolderLimits } from '../../../src/host/io/state/limits.ts';
 import type { ConfigKeys } from '../../../src/testing/configs.ts';
 import { hostModule, type HostedModule } from '../../../src/testing/module-host.ts';
 import type { Hosted, SimulatedPeer } from '../../../src/testing/peer.ts';
@@ -65,6 +67,12 @@ const installedTakeoverMs = 3_000;
 /** The fields of the error that a peer must log when its database is down. */
 const outageLine = /^\S+ \{ kind: '(?:unreachable|full)', cause: /u;
 
+/** An entry of `stamps.keys` in a configuration file. */
+export interface StampKeyText {
+  readonly id: string;
+  readonly secret: string;
+}
+
 /** Builds the site of a plan in the simulator. */
 export class SimulatedDeployment implements Deployment {
   readonly plan: Plan;
@@ -85,6 +93,10 @@ export class SimulatedDeployment implements Deployment {
   readonly #settlesPromises: boolean;
   /** All processes so far, including those that a restart has replaced. */
   readonly #processes: SimulatedPeer<unknown>[] = [];
+  /** The value of `stamps.keys` in the files that an operator has edited, by peer. */
+  readonly #stampKeys = new Map<string, readonly StampKeyText[]>();
+  /** The manual bans in the data folder of each process. */
+  readonly #banFiles = new Map<string, ReturnType<ManualBans['all']>>();
   readonly #weights = new Map<string, number>();
   readonly #members: RoomClient[] = [];
   readonly #script = new SiteScript();
@@ -123,7 +135,10 @@ export class SimulatedDeployment implements Deployment {
       sendsFromOwnAddress: plan.hasAccount && plan.sprayer === 'per-flow',
       publicName: advertisedName,
       countsRequests: true,
-      config: (peer) => configOf(plan, peer, this.#weights),
+      config: (peer) => {
+        const keys = this.#stampKeys.get(peer);
+        return { ...configOf(plan, peer, this.#weights), ...(keys && { stamps: { keys } }) };
+      },
       host: (peer) => this.#host(peer),
       ...(rules !== undefined && { rules: this.#rulesOf(rules) }),
     });
@@ -234,6 +249,29 @@ export class SimulatedDeployment implements Deployment {
     return Promise.resolve();
   }
 
+  /** Edits the file of a peer and reloads it. Returns the reasons why the peer has not taken the keys, if it is running. */
+  async setStampKeys(peer: string, keys: readonly StampKeyText[]): Promise<string[]> {
+    const { cluster } = this.site;
+    const { isRunning, isStill, core } = cluster.peer(peer);
+    this.#stampKeys.set(peer, keys);
+    if (!isRunning) return [];
+    const next = keys.map(({ id, secret }) => ({ id, secret: Buffer.from(secret) }));
+    const faults = isStill
+      ? undefined
+      : await this.#settled(core.stampRotation.faults(next), 3_000);
+    if (faults?.length === 0) cluster.reload(peer);
+    return faults ?? ['the peer does not respond'];
+  }
+
+  /** Returns a sentence for each kind of stamp that a process has rejected. No party forges one. */
+  rejectedStamps(): string[] {
+    return this.#processes.flatMap(({ name, counters }) =>
+      [...(counters.entries().get('stamps_invalid') ?? [])]
+        .filter(([, count]) => count > 0)
+        .map(([kind, count]) => `${name} has rejected ${count} stamps of the kind ${kind}`),
+    );
+  }
+
   killPeer(peer: string, death: Death): void {
     this.site.killPeer(peer, death);
     if (death === 'host') this.#offHosts.add(peer);
@@ -265,6 +303,8 @@ export class SimulatedDeployment implements Deployment {
   /** Starts a new peer. In sidecar mode, its server is the last of `servers` as soon as this method returns. */
   addPeer(): Promise<void> {
     const peer = `p${hostPools(this.plan).length + 1}`;
+    const keys = this.#stampKeys.get(this.peers[0]!);
+    if (keys !== undefined) this.#stampKeys.set(peer, keys);
     const ready = this.startPeer(peer);
     const agent = this.site.servers.get(peer);
     this.peers.push(peer);
@@ -455,6 +495,7 @@ export class SimulatedDeployment implements Deployment {
 
   #host(peer: SimulatedPeer<unknown>): Hosted<unknown> {
     this.#processes.push(peer);
+    this.#keepBanFile(peer);
     Object.assign(peer.core.world, { probePort: this.#portProbeOf(peer) });
     const write = (...line: unknown[]): void => void this.#logs.push(JSON.stringify(line));
     Object.assign(peer.core.world.log, { info: write, warn: write });
@@ -468,6 +509,14 @@ export class SimulatedDeployment implements Deployment {
     return hostModule(module, (instance, level, text) => {
       if (level === 'error') this.#moduleErrors.push(`${instance}: ${text}`);
     })(peer as SimulatedPeer<HostedModule>);
+  }
+
+  /** Loads and saves the manual bans as `TableFile` does, except that a shutdown saves nothing. */
+  #keepBanFile({ name, core }: SimulatedPeer<unknown>): void {
+    const { manual } = core.features.of(banFeature).list;
+    const save = (): void => void this.#banFiles.set(name, manual.all());
+    manual.restore(this.#banFiles.get(name) ?? []);
+    manual.onChange = () => void core.world.clock.after(stateFolderLimits.retryMinMs, save);
   }
 
   #passToModule({ leg, from, to, message }: Hop): void {

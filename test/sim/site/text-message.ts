@@ -3,7 +3,15 @@ import { Stamper } from '../../../src/cluster/routing/stamp.ts';
 import { open } from '../../../src/proxy/sip-proxy/trunks/border/seals.ts';
 import { stampSecret } from '../../../src/testing/configs.ts';
 
-const stamper = new Stamper([{ id: 'k1', secret: Buffer.from(stampSecret) }]);
+/** The stamp key of all simulated peers, and the one that replaces it in a rotation. */
+export const stampKeys = [
+  { id: 'k1', secret: stampSecret },
+  { id: 'k2', secret: 'the next stamp key of all simulated peers' },
+] as const;
+
+const stamper = new Stamper(
+  stampKeys.map(({ id, secret }) => ({ id, secret: Buffer.from(secret) })),
+);
 
 const longNames: ReadonlyMap<string, string> = new Map(
   Object.entries({
