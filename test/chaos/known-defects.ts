@@ -103,6 +103,27 @@ export const knownDefects: Readonly<Record<string, readonly KnownDefect[]>> = {
         ['partition', 46214, 8265, 3, 1],
       ],
     },
+    {
+      name: 'an engine repeats an offer whose copies pass peers with different first stamp keys',
+      harms: ['offer-differs'],
+      seed: 150022,
+      hostCount: 3,
+      shutdown: 'drain',
+      hasOffice: true,
+      busyMs: 20000,
+      isLoopback: false,
+      isUnprobed: false,
+      isPatient: false,
+      row: 'sprayer=per-packet,pool=only-named,key=rule,caller=account,duration=limited,attempt=lost,outbound=routed,from=account,topology=hidden,media=anchored,lostCalls=hang-up',
+      faults: [
+        ['engine-power-cut', 7482, 7106, 1, 0],
+        ['engine-fragments', 8039, 11961, 0, 1],
+        ['reload', 8281, 6346, 1, 0],
+        ['bad-frames', 10245, 9163, 1, 0],
+        ['stamp-rotation', 3901, 10000, 0, 1],
+        ['manual-bans', 0, 13986, 0, 1],
+      ],
+    },
   ],
   "Peers disagree about a routing key's server": [
     {
