@@ -103,20 +103,6 @@ export const knownDefects: Readonly<Record<string, readonly KnownDefect[]>> = {
         ['partition', 46214, 8265, 3, 1],
       ],
     },
-    {
-      name: 'an engine repeats an offer whose copies pass peers with different first stamp keys',
-      harms: ['offer-differs'],
-      seed: 21,
-      hostCount: 3,
-      shutdown: 'drain',
-      hasOffice: false,
-      busyMs: 20000,
-      isLoopback: false,
-      isUnprobed: false,
-      isPatient: true,
-      row: 'sprayer=per-packet,pool=only-named,key=rule,caller=account,duration=limited,attempt=lost,outbound=routed,from=account,topology=hidden,media=anchored,lostCalls=hang-up',
-      faults: [['stamp-rotation', 6189, 10000, 0, 1]],
-    },
   ],
   "Peers disagree about a routing key's server": [
     {

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { calleeOf, type Label, type SessionState } from '../../media/session.ts';
 import type { Description } from '../../media/commands.ts';
-import type { Stamper } from '../../../cluster/routing/stamp.ts';
+import { featureLevels } from '../../../cluster/features.ts';
 import type { SipMessage } from '../../../protocol/sip/index.ts';
 import { partyOf, sideOf, type Anchor } from './anchor.ts';
 import type { AnchoringParts } from './parts.ts';
@@ -14,7 +14,8 @@ export interface Carried {
 }
 
 /**
- * The cookie is the same for all copies of a message. It is signed, so that an outsider cannot forge the engine's reply.
+ * The cookie is the same for all copies of a message. It depends on no key, because peers sign with different keys during a
+ * rotation. Like the engine itself, a peer trusts the source address of the control connection.
  *
  * The 2xx responses of all callees to an initial INVITE share one cookie. The engine thus executes only the first of
  * them, even if they pass different peers.
@@ -25,7 +26,7 @@ export function carriedBy(
   message: SipMessage,
   sdp: string,
   scope: string,
-  stamper: Stamper,
+  { stamper, view }: Pick<AnchoringParts['options'], 'stamper' | 'view'>,
   isInitial = false,
 ): Carried {
   const { callId, fromTag, toTag, cseqNumber, cseqMethod, isRequest, status } = message;
@@ -34,7 +35,8 @@ export function carriedBy(
   const use = isRequest ? scope : `${scope} ${isFinal}`;
   const identity = [use, callId, fromTag, party, cseqNumber, cseqMethod, isRequest, content];
   const digest = hash('sha256', identity.join('\n'), 'base64url');
-  return { message, sdp, cookie: stamper.sign('media', digest) };
+  const isPlain = view().level >= featureLevels.plainEngineCookies;
+  return { message, sdp, cookie: isPlain ? digest : stamper.sign('media', digest) };
 }
 
 export function describe(

@@ -45,7 +45,7 @@ export function anchorCall(
       const reachable = withSource(sdp, message, arrival, session, options);
       forks.keep('offer', message, session, reachable);
       warnIfDecrypted(sdp, message, session, parts);
-      const carried = carriedBy(message, reachable, session.id, options.stamper);
+      const carried = carriedBy(message, reachable, session.id, options);
       return offer(carried, { engine: '', session, isInitial: true }, parts, done);
     }
     const [engine] = engines.ranked(message.callId);
@@ -109,11 +109,11 @@ export function anchorInDialog(
     const reachable = request.isStandIn
       ? sdp
       : withSource(sdp, message, request.arrival, anchor.session, options);
-    const carried = carriedBy(message, reachable, scope, options.stamper);
+    const carried = carriedBy(message, reachable, scope, options);
     (isAnswer(message, anchor, found) ? answer : offer)(carried, anchor, parts, next);
   };
   if (named !== undefined && !needsQuery(message, named, parts)) return pass(named);
-  const { cookie } = carriedBy(message, sdp ?? '', scope, options.stamper);
+  const { cookie } = carriedBy(message, sdp ?? '', scope, options);
   find(engines, { ...search, cookie }, (found) => {
     if (found === undefined) return pass(named);
     const call = { callId: message.callId, session: named?.session ?? found.session };

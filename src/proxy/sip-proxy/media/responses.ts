@@ -44,7 +44,7 @@ export function anchorResponse(
     const sent = forks.recall('sent', response, session);
     return next(sent === undefined ? 'no-session' : { sdp: sent });
   }
-  const carried = carriedBy(response, sdp, session.id, options.stamper, isInitial);
+  const carried = carriedBy(response, sdp, session.id, options, isInitial);
   (hasOffer ? answer : offer)(carried, anchor, parts, (result) => {
     if (isInitial && typeof result !== 'string') forks.choose(response, session);
     next(result);
