@@ -36,6 +36,8 @@ export const audioLimits = {
   keyWaitMs: 5_000,
   /** The pause that ends the rest of an entry that a move has interrupted. */
   interruptedEntryMs: 2_000,
+  /** The interval at which a step that is due checks whether the move of its call has ended. */
+  movePollMs: 20,
   /** The longest pause after a digit that no `gather` has taken, if it is to count for the next one. */
   typeAheadMs: 1_500,
   /** The size of a dialogue's steps as JSON. It leaves room for the other values of the dialog. */

@@ -311,6 +311,58 @@ describe('After a move', () => {
     assert.deepEqual(amounts, ['1234']);
   });
 
+  it('a drain waits for a running step, so that it runs once', async () => {
+    const bookings: number[] = [];
+    const talk = async (call: AudioCall): Promise<void> => {
+      await call.step('round', async () => {
+        for (let round = 0; round < 4; round++) {
+          await call.step('book', async () => {
+            bookings.push(round);
+            await sleep(4_000, undefined, { ref: false });
+          });
+          await call.gather('more', { digits: 1, timeoutMs: 2_000 });
+        }
+      });
+      await call.wait();
+    };
+    const site = await voiceSite(talk, { store: 'memory' });
+    const call = await site.dial();
+    const former = site.cluster.holderOf(call);
+    site.cluster.drain(former);
+    await site.cluster.run(10_000);
+    assert.notEqual(site.cluster.holderOf(call), former);
+    await site.cluster.run(20_000);
+    assert.deepEqual(bookings, [0, 1, 2, 3]);
+  });
+
+  it('a drain waits for an entry that has begun', async () => {
+    const amounts: string[] = [];
+    const site = await voiceSite(async (call) => {
+      amounts.push(await call.gather('amount', { prompt: middle, until: '#' }));
+      await call.wait();
+    });
+    const call = await site.dial();
+    const former = site.cluster.holderOf(call);
+    await call.press('12');
+    site.cluster.drain(former);
+    await site.cluster.run(3_000);
+    await call.press('34#');
+    await site.cluster.run(3_000);
+    assert.equal(amounts[0], '1234');
+    assert.notEqual(site.cluster.holderOf(call), former);
+  });
+
+  it('a drain waits only a minute for a step', async () => {
+    const site = await voiceSite((call) => call.step('endless', () => call.wait()));
+    const call = await site.dial();
+    const former = site.cluster.holderOf(call);
+    site.cluster.drain(former);
+    await site.cluster.run(55_000);
+    assert.equal(site.cluster.holderOf(call), former);
+    await site.cluster.run(10_000);
+    assert.notEqual(site.cluster.holderOf(call), former);
+  });
+
   it('the steps from one that had no room run again', async () => {
     const runs: string[] = [];
     const site = await voiceSite(async (call) => {

@@ -152,7 +152,7 @@ it('a call that was handed over is counted at its new primary until it ends', as
   const cluster = new SimulatedCluster(
     { seed: 1, peers: 2, sprayer: 'per-packet', config: moduleConfig },
     hostModule(
-      () => ({ sip: (request) => void request.accept(), resumed: () => undefined }),
+      () => ({ sip: (request) => void request.accept() }),
       () => undefined,
     ),
   );
@@ -195,6 +195,17 @@ describe('a drain of a module without `resumed`', () => {
             headers: [['Content-Type', 'text/event-stream']],
             body: events('data: open\n\n', signal),
           },
+  });
+
+  it('moves a call whose session has no pending timer', async () => {
+    const cluster = await simulate(() => ({ sip: (request) => void request.accept() }), { rules });
+    const call = cluster.phone('sip:ann@192.0.2.1').call(room);
+    await cluster.run(500);
+    const first = cluster.holderOf(call);
+    cluster.drain(first);
+    await cluster.run(5_000);
+    assert.notEqual(cluster.holderOf(call), first);
+    assert.equal(call.state, 'established');
   });
 
   it('keeps a call and its event stream until the timer ends the call', async () => {

@@ -40,7 +40,7 @@ export function promptsOf({ prompt = [] }: GatherOptions): readonly Sound[] {
 
 /**
  * Collects one entry. The keys that are pressed during a move are lost. An entry of a fixed length then stays short, but any
- * other could be complete and wrong, so its rest is discarded and it begins again.
+ * other could be complete and wrong, so its rest is discarded and it begins again. A drain waits for an entry that has begun.
  */
 export async function gather(
   line: Line,
@@ -49,16 +49,18 @@ export async function gather(
 ): Promise<string> {
   const { digits, until = '', signal } = options;
   const isFixed = digits !== undefined && until === '';
+  progress.stay.suspend();
+  using _staying = line.channel.on('key', () => void progress.stay.tryToBegin());
   if (progress.isResumed && !isFixed) {
     await collect(line, { until, signal, timeoutMs: audioLimits.interruptedEntryMs });
-    return collect(line, options);
+    return await collect(line, options);
   }
   const stored = typeof progress.value === 'string' ? progress.value : '';
   // A single key may have been meant to skip a sound.
   const earlier = (stored + (digits === 1 ? '' : line.typeAhead.take())).slice(0, digits);
   const save = isFixed ? (keys: string): void => progress.save(keys) : undefined;
   // A prompt in the middle of an entry would make the caller begin again.
-  return collect(line, earlier === '' ? options : { ...options, prompt: [] }, earlier, save);
+  return await collect(line, earlier === '' ? options : { ...options, prompt: [] }, earlier, save);
 }
 
 async function collect(

@@ -4,6 +4,7 @@ import type { Sound } from '../interface.ts';
 import { audioLimits } from '../limits.ts';
 import { SoundsDigest } from '../sound/sounds-digest.ts';
 import { AudioEndedError, hasMoved } from './abort.ts';
+import { Stay } from './stay.ts';
 import { valueNames } from './stored-call.ts';
 
 /*
@@ -44,6 +45,7 @@ interface Outer {
   readonly course: Course;
   /** Makes the step depend on the sounds before it. */
   asks(): void;
+  readonly stay: Stay;
 }
 
 const messageCharactersMax = 200;
@@ -54,6 +56,8 @@ export interface Progress {
   readonly isResumed: boolean;
   readonly value: unknown;
   save(value: unknown): void;
+  /** Makes a drain wait for the step. Work that a move does not harm can suspend it. */
+  readonly stay: Stay;
 }
 
 type Work<Result> = (progress: Progress) => Result | Promise<Result>;
@@ -212,7 +216,8 @@ export class Course {
     isResumed: boolean,
     work: Work<Result>,
   ): Promise<Result> {
-    if (hasMoved(this.dialog)) throw new AudioEndedError();
+    using stay = new Stay(this.dialog);
+    await stay.begin();
     const save = (value: unknown): void => {
       entry[2] = [value];
       this.#store();
@@ -222,9 +227,11 @@ export class Course {
       if (this.#outer === undefined) this.#store();
       else this.asks();
     };
-    const course = new Course(this.dialog, inner, this.#store, { course: this, asks });
+    const course = new Course(this.dialog, inner, this.#store, { course: this, asks, stay });
+    // The outer step only waits for this one, which decides meanwhile whether the call may move.
+    this.#outer?.stay.suspend();
     try {
-      const result = await course.follow(() => work({ isResumed, value: entry[2][0], save }));
+      const result = await course.follow(() => work({ isResumed, value: entry[2][0], save, stay }));
       // The first run gets the result as a later one would.
       entry[2] = JSON.parse(JSON.stringify(result === undefined ? [] : [result])) as Entry[2];
       entry.length = 3;
@@ -233,6 +240,7 @@ export class Course {
       throw error;
     } finally {
       this.#store();
+      await this.#outer?.stay.begin();
     }
     if (hasMoved(this.dialog)) throw new AudioEndedError();
     return structuredClone(entry[2][0]) as Result;

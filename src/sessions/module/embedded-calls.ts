@@ -531,6 +531,10 @@ export class EmbeddedCalls implements DialogActions {
     return Buffer.from(answer);
   }
 
+  isMoving({ session }: StoredDialog): boolean {
+    return this.#options.sessions.isMoving(session.key);
+  }
+
   remoteAddressOf({ record }: StoredDialog): string | undefined {
     return remoteAddressOf(record, this.#options.stamper);
   }

@@ -353,6 +353,11 @@ export interface Dialog {
   /** Resolves once no 2xx of this instance awaits its ACK. The result is false if the ACK has not come, or the dialog is ending. */
   acknowledged(): Promise<boolean>;
   /**
+   * Keeps the call at this instance during the first minute of a drain, until you dispose of the result. Use it for work
+   * outside a handler that must not be interrupted. The result is undefined if the call is being handed over right now.
+   */
+  postponeMove(): Disposable | undefined;
+  /**
    * Registers a listener that runs after {@link partner} has changed, as long as the dialog is at this instance. It also runs
    * if a {@link connect} or {@link join} has failed after it had replaced the SDP of this call. Whenever it finds no partner,
    * your SDP is no longer in force, so offer it again by re-INVITE.
@@ -688,8 +693,7 @@ export interface EmbeddedApplication {
    * values and alarms are restored, but timers are not: start them again here. It also runs after a partition, if a
    * dialog with values has come from the other side or has had its media moved there.
    *
-   * A drain hands sessions over only if the instance has had an alarm or the module has this handler, even an empty one. Otherwise the draining instance
-   * keeps its sessions, so that their timers still run, until it is disabled.
+   * Without this handler, a draining instance keeps each session that has a pending timer, unless the module uses alarms.
    */
   resumed?(session: Session): void;
   /**

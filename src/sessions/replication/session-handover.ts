@@ -157,7 +157,8 @@ export class SessionHandover {
   /** The code that a timer begins may place a call and write later, so its session stays until it has been quiet for a while. */
   #timed(drain: Drain | undefined): Iterable<KeyDigest> {
     const { ports, activity } = this.#parts;
-    if (drain === undefined || drain.isEnding === true || activity.stored === undefined) return [];
+    if (drain === undefined || drain.isEnding === true) return [];
+    if (activity.stored === undefined) return activity.pinned();
     const { beganMs, timed } = drain;
     const nowMs = ports.now();
     if (nowMs <= beganMs + sessionLimits.handoverTimersMs) {
@@ -165,7 +166,7 @@ export class SessionHandover {
       for (const [key] of activity.work()) if (timed.has(key)) timed.set(key, nowMs);
     }
     for (const [key, atMs] of timed) if (nowMs - atMs > sessionLimits.handlersMs) timed.delete(key);
-    return timed.keys();
+    return [...timed.keys(), ...activity.pinned()];
   }
 
   #beginReturns(): void {

@@ -60,13 +60,15 @@ export interface StoredActivity {
 export interface SessionActivity {
   /** Undefined if all values are in replicated memory. */
   readonly stored?: StoredActivity | undefined;
-  /** Whether the application can restart a session's timers at another instance. If not, its sessions stay in a drain. */
+  /** Whether another instance could serve the sessions now. If not, they stay in a drain. */
   canResume(): boolean;
+  /** Lists the keys of the sessions with a pending timer that no other instance would start again. They stay in a drain too. */
+  pinned(): Iterable<KeyDigest>;
   /** Lists the ringing calls and the requests in progress, each with the key of its session. */
   work(): Iterable<readonly [key: KeyDigest, work: object]>;
   /** Lists the keys of the sessions whose requests a handler is working on. A call that rings is not among them. */
   handlers(): Iterable<KeyDigest>;
-  /** Lists the keys of the sessions whose incoming calls ring. */
+  /** Lists the keys of the sessions whose incoming calls ring, or whose module has asked for the same patience. */
   ringing(): Iterable<KeyDigest>;
   /** Lists the keys of the sessions in which an answered call is being bridged to a new one, which a move would cancel. */
   bridging(): Iterable<KeyDigest>;

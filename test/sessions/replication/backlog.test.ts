@@ -17,6 +17,7 @@ const idleModule: SessionActivity = {
   ringing: () => [],
   bridging: () => [],
   canResume: () => true,
+  pinned: () => [],
   drainBegan: () => undefined,
   closeWebSockets: () => new Set(),
   moved: () => undefined,

@@ -198,6 +198,7 @@ describe('a request that comes to a copy', () => {
     const ignore = (): void => undefined;
     const idle = {
       canResume: () => true,
+      pinned: () => [],
       work: () => [],
       drainBegan: ignore,
       moved: ignore,

@@ -72,6 +72,7 @@ export class SharedRecords implements SessionStore {
       },
       work: () => Iterator.from(activity.work()).map(([key, work]) => [shortDigest(key), work]),
       handlers: () => shortened(activity.handlers()),
+      pinned: () => shortened(activity.pinned()),
       ringing: () => shortened(activity.ringing()),
       bridging: () => shortened(activity.bridging()),
       sessionOfDialog: (request) => {
