@@ -337,10 +337,13 @@ describe('After a move', () => {
 
   it('a drain waits for an entry that has begun', async () => {
     const amounts: string[] = [];
-    const site = await voiceSite(async (call) => {
-      amounts.push(await call.gather('amount', { prompt: middle, until: '#' }));
-      await call.wait();
-    });
+    const site = await voiceSite(
+      async (call) => {
+        amounts.push(await call.gather('amount', { prompt: middle, until: '#' }));
+        await call.wait();
+      },
+      { store: 'memory' },
+    );
     const call = await site.dial();
     const former = site.cluster.holderOf(call);
     await call.press('12');
