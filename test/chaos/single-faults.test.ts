@@ -133,6 +133,7 @@ describe('one fault loses no write and no call of an embedded module', () => {
   for (const history of [
     ...seedsBySuite({ full: lineCount, release: 6 * lineCount }).map(singleFaultHistory),
     singleFaultHistory(52), // A CANCEL fails over to a peer that keeps no copy of the paused peer's ringing calls.
+    singleFaultHistory(5038), // Each side of a partition gives a shared record another first routing key.
     singleFaultHistory(80081), // A session begins elsewhere while the peer of its WebSocket is paused.
     singleFaultHistory(80158), // A lease from a partition leads to an instance without a replica.
     singleFaultHistory(4600036), // A resumed primary accepts a cancelled call, and then loses its session.

@@ -93,7 +93,10 @@ describe('the voice series finds', { skip: 'SAILRING_CHAOS_SEEDS' in process.env
     [
       'a person who is not hung up',
       'warm',
-      (mock) => mock.method(StoredDialog.prototype, 'end', () => Promise.resolve()),
+      (mock) => {
+        mock.method(StoredDialog.prototype, 'postponeMove', () => new DisposableStack());
+        mock.method(StoredDialog.prototype, 'end', () => Promise.resolve());
+      },
       ['call-left'],
     ],
   ];

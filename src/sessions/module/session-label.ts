@@ -1,11 +1,16 @@
-import { hasRoom, type HeldSession, type SessionUse } from '../replication/store.ts';
+import {
+  hasRoom,
+  type EntryReader,
+  type HeldSession,
+  type SessionUse,
+} from '../replication/store.ts';
 import type { SessionLabel } from './session-entries.ts';
 
 /* A replicated session has its label as an entry, so that its next primary knows its name. */
 
 export const labelEntry = 'n:';
 
-export function readLabel(held: HeldSession | undefined): SessionLabel {
+export function readLabel(held: EntryReader | undefined): SessionLabel {
   return JSON.parse(held?.get(labelEntry) ?? '{}') as SessionLabel;
 }
 

@@ -140,6 +140,13 @@ export class Entries {
     return isChanged;
   }
 
+  /** Gives the entries and tombstones other names, and keeps their times. */
+  rename(newName: (name: string) => string): void {
+    const changes = [...this.#changes.values()];
+    for (const change of changes) this.#drop(change);
+    this.merge(renamed(changes, newName));
+  }
+
   /** Returns whether a merge would replace a text that was written here after a logical time. */
   wouldUndo(changes: readonly EntryChange[], sinceClock: number): boolean {
     return changes.some((change) => {
@@ -210,6 +217,17 @@ export class Entries {
     for (const [name, clock, text] of this.#changes.values()) index.add(name, clock, text === null);
     return index;
   }
+}
+
+export function renamed(
+  changes: readonly EntryChange[],
+  newName: (name: string) => string,
+): readonly EntryChange[] {
+  return changes.map(([name, clock, text]) => [newName(name), clock, text]);
+}
+
+export function readerOf(changes: readonly EntryChange[]): Pick<Entries, 'get'> {
+  return { get: (wanted) => changes.find(([name]) => name === wanted)?.[2] ?? undefined };
 }
 
 /** Orders two changes of one entry. A tie is broken alike on all instances: a removal wins, then the greater text. */

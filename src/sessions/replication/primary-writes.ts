@@ -1,5 +1,5 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
-import type { EntryChange } from './entries.ts';
+import { readerOf, renamed, type EntryChange } from './entries.ts';
 import { cannotSet } from './entry-limits.ts';
 import type { PrimaryUpdate } from './messages.ts';
 import type { PrimaryRole, SessionRecord } from './record.ts';
@@ -77,9 +77,11 @@ export class PrimaryWrites {
 
   #mergeEntries(
     { record, blindWrites, ownSince }: PrimaryRole,
-    changes: readonly EntryChange[],
+    received: readonly EntryChange[],
   ): boolean {
     const { key, entries, lastWrite } = record;
+    const newName = this.#parts.attached.owner?.renaming?.(key, readerOf(received), entries);
+    const changes = newName === undefined ? received : renamed(received, newName);
     const theirs = blindWrites?.giveWay(changes, entries) ?? changes;
     if (entries.wouldUndo(theirs, ownSince)) this.#parts.departures.discarded(key, lastWrite);
     return entries.merge(theirs);

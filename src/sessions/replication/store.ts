@@ -27,6 +27,8 @@ export interface HeldSession {
   set(name: string, value: string | undefined, use?: SessionUse): void;
 }
 
+export type EntryReader = Pick<HeldSession, 'get'>;
+
 /** The application's callbacks for changes that the store initiates. */
 export interface SessionOwner {
   /** Called when this instance has been promoted to the session's primary. */
@@ -35,6 +37,15 @@ export interface SessionOwner {
   lost(session: HeldSession): void;
   /** Called when entries from another primary have been merged in. */
   merged(session: HeldSession): void;
+  /**
+   * Two primaries may have given the same names to unrelated entries. In that case, this returns the function that translates
+   * the names of one copy into those of the other, so that a merge keeps those entries apart.
+   */
+  renaming?(
+    key: KeyDigest,
+    from: EntryReader,
+    to: EntryReader,
+  ): ((name: string) => string) | undefined;
   /** Returns whether a session has a call, whose replica even a full instance stores. */
   hasCall(session: HeldSession): boolean;
   /** Returns whether a session has a dialog, an alarm or a WebSocket, so that it must not be dropped for room. */

@@ -1,3 +1,4 @@
+import { readerOf } from './entries.ts';
 import { sessionLimits } from './limits.ts';
 import {
   isSameProcess,
@@ -117,11 +118,12 @@ export class UpdateReceiver {
     const isSame = isSameProcess(known.holder, holder);
     const { entries, role } = known;
     if (item.since === 0 && isSame) entries.forget(item.entries, item.forgottenTo);
-    const more = item.since === 0 ? entries.beyond(item.entries, item.clock) : [];
     const copies = [...role.copies.keys()];
     const formerPrimaries = isSame || role.kind === 'tombstone' ? [] : [known.holder.instance];
+    if (item.since === 0) this.#adoptNames(known, holder, item);
+    const more = item.since === 0 ? entries.beyond(item.entries, item.clock) : [];
     entries.advance(item.clock);
-    if (role.kind === 'primary') this.#changes.demote(role, holder, item.entries);
+    if (known.role.kind === 'primary') this.#changes.demote(known.role, holder, item.entries);
     else entries.merge(item.entries);
     this.#changes.follow(known, holder);
     adopt(known, item, formerPrimaries);
@@ -133,6 +135,15 @@ export class UpdateReceiver {
     const isFull = item.homes.length >= sessionLimits.homesMax;
     const missing = isFull ? [] : known.homes.filter((name) => !item.homes.includes(name));
     return { result: 'kept', homes: missing, copies, entries: more };
+  }
+
+  /** Gives the local entries the names that they have at a new primary. The application must first let go of them. */
+  #adoptNames(known: SessionRecord, holder: Primary, item: ReplicationItem): void {
+    const { key, entries, role } = known;
+    const newName = this.#parts.attached.owner?.renaming?.(key, entries, readerOf(item.entries));
+    if (newName === undefined) return;
+    if (role.kind === 'primary') this.#changes.demote(role, holder);
+    entries.rename(newName);
   }
 }
 

@@ -1,6 +1,8 @@
 import type { KeyDigest } from '../../../base/key-digest.ts';
-import { restLength, restOfDigest, tagOfDigest } from '../../../protocol/ring/index.ts';
-import type { HeldSession, SessionUse } from '../../replication/store.ts';
+import { longDigest, restLength, restOfDigest, tagOfDigest } from '../../../protocol/ring/index.ts';
+import type { EntryReader, HeldSession, SessionUse } from '../../replication/store.ts';
+import { hashOf } from '../session-entries.ts';
+import { readLabel } from '../session-label.ts';
 
 /** The name of a guest's entry in a shared record is this prefix, the rest of the guest's digest, and the entry's own name. */
 export const guestPrefix = 'g:';
@@ -53,4 +55,25 @@ export function guestsAmong(record: HeldSession): readonly string[] {
   if (tagOfDigest(record.key) === '') return [];
   const restIn = (name: string): string => name.slice(guestPrefix.length).slice(0, restLength);
   return [...new Set(Array.from(record.namesWith(guestPrefix), restIn))];
+}
+
+/**
+ * Each side of a partition may begin a record with another routing key. This returns the function that makes the first
+ * routing key of one copy a guest of the other copy, whose own first key then ceases to be a guest.
+ */
+export function renamingBetween(
+  key: KeyDigest,
+  from: EntryReader,
+  to: EntryReader,
+): ((name: string) => string) | undefined {
+  if (tagOfDigest(key) === '') return undefined;
+  const [former, next] = [from, to].map((copy) => {
+    const hash = hashOf(readLabel(copy));
+    return hash && guestPrefix + restOfDigest(longDigest(key, hash));
+  });
+  if (former === undefined || next === undefined || former === next) return undefined;
+  return (name) => {
+    if (name.startsWith(next)) return name.slice(next.length);
+    return name.startsWith(guestPrefix) ? name : former + name;
+  };
 }

@@ -7,7 +7,13 @@ import type {
   SessionStore,
   SessionUse,
 } from '../../replication/store.ts';
-import { GuestSession, guestPrefix, guestsAmong, namesOfGuest } from './guest-session.ts';
+import {
+  GuestSession,
+  guestPrefix,
+  guestsAmong,
+  namesOfGuest,
+  renamingBetween,
+} from './guest-session.ts';
 
 /**
  * Lets the sessions of colliding routing keys share one replicated record (see `session-keys.ts`).
@@ -45,6 +51,7 @@ export class SharedRecords implements SessionStore {
       },
       lost: (record) => forEach(record, (session) => owner.lost(session)),
       merged: (record) => forEach(record, (session) => owner.merged(session)),
+      renaming: renamingBetween,
       hasCall: (record) => this.#sessionsIn(record).some((it) => owner.hasCall(it)),
       isInUse: (record) => this.#sessionsIn(record).some((it) => owner.isInUse(it)),
     });
