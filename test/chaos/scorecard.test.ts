@@ -5,7 +5,7 @@ import { recordedReleases } from '../releases/recorded.ts';
 import { bySuite } from '../support/suite.ts';
 import { parseCard, traffics, type Card } from './scorecard/card.ts';
 import { regressions } from './scorecard/compare.ts';
-import { manualCases, manualPage, withTables } from './scorecard/manual.ts';
+import { manualCases, manualPage, withTable } from './scorecard/manual.ts';
 import { cases, playCard } from './scorecard/play.ts';
 import { recordedCard } from './scorecard/recorded.ts';
 import { setbacks, type Setback } from './scorecard/setbacks.ts';
@@ -25,9 +25,9 @@ describe('the scorecard', () => {
     assert.deepEqual(regressions(card, released.card, setbacks), []);
   });
 
-  it('matches the tables that "npm run docs:failures" has written into the manual', () => {
+  it('matches the table that "npm run docs:failures" has written into the manual', () => {
     const page = readFileSync(manualPage, 'utf8');
-    assert.equal(page, withTables(page, card));
+    assert.equal(page, withTable(page, card));
   });
 });
 
