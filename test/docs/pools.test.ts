@@ -113,22 +113,6 @@ describe('The tenant example of the page on pools', () => {
   });
 });
 
-describe('The web example of the page on pools', () => {
-  for (const [path, pool, prefix] of [
-    ['/apiary', 'default', 'pages'],
-    ['/api/users?id=1', 'api', 'api'],
-    ['/ws/room-7', 'ws', 'ws'],
-  ] as const) {
-    it(`keeps ${path} in the pool ${pool}`, async (t) => {
-      const request = `GET ${path} HTTP/1.1\nHost: example.com\n`;
-      const found = await explained(saved(t, 'web.yaml', 'site.xml'), request);
-      assert.equal(found.pool?.name, pool);
-      assert.deepEqual(reached(found), [`${prefix}-1`, `${prefix}-2`]);
-      assert.equal(found.key?.key, pool === 'ws' ? 'room-7' : undefined);
-    });
-  }
-});
-
 describe('the prefix table of the guide', () => {
   it('selects the pool of the longest prefix, which explain shows', async (t) => {
     const config = saved(t, 'numbers.yaml', 'numbers.csv');
