@@ -111,8 +111,8 @@ describe('Two processes of one peer', () => {
     });
     const url = `http://${peer.admin}/gossip/keys`;
     const keysOfAll = async (): Promise<string[]> => {
-      const { members } = await (await fetchAdmin(url)).json();
-      return members.map(({ keys }: { keys: string[] }) => keys.join());
+      const list = (await (await fetchAdmin(url)).json()) as { members: { keys: string[] }[] };
+      return list.members.map(({ keys }) => keys.join());
     };
     await asked(async () => (await keysOfAll()).length === 2);
     for (const change of ['install', 'use']) {

@@ -42,7 +42,7 @@ it('a stamp key that has signed stays, unless the reload is forced', async () =>
 });
 
 it('after that day, a stamp key stays until the calls that it has signed have ended', async (t) => {
-  t.mock.property(rotationLimits as { idleClientMs: number }, 'idleClientMs', 0);
+  t.mock.property(rotationLimits, 'idleClientMs', 0);
   const calls = new RotatingSite();
   const [call] = calls.place(1);
   calls.setKeys(k2!, k1!);
