@@ -13,12 +13,16 @@ const returningAlarmSeed = 50_324;
 const unlinkedStartSeed = 270_108_318;
 /** In this seed, a write is still waiting from one outage when a request without values meets the next. */
 const stalledWriteSeed = 270_111_220;
+/** In this seed, a side of a partition cannot reach the database, and takes a guest for the first routing key of its digest. */
+const mistakenOwnerSeed = 270_110_139;
 
 describe('a module with a database loses nothing in overlapping faults', () => {
   const drawn = seedsOf(bySuite({ full: 15, release: 60 })).map((seed) => databaseHistory(seed));
   for (const history of [
     ...drawn.map((it) => (it.seed % 4 < 2 ? withOperations(it) : it)),
-    ...[returningAlarmSeed, unlinkedStartSeed, stalledWriteSeed].map((it) => databaseHistory(it)),
+    ...[returningAlarmSeed, unlinkedStartSeed, stalledWriteSeed, mistakenOwnerSeed].map((it) =>
+      databaseHistory(it),
+    ),
   ]) {
     it(describeSite(history), async () => {
       const outcome = await outcomeOf(history);

@@ -144,7 +144,11 @@ export class EmbeddedApplicationHost implements Application {
   #isStopped = false;
 
   constructor(given: EmbeddedApplicationHostOptions) {
-    const sessions = new SharedRecords(given.sessions, (short) => keys.guestsOf(short));
+    const sessions = new SharedRecords(
+      given.sessions,
+      (short) => keys.guestsOf(short),
+      given.durable !== undefined,
+    );
     const keys: SessionKeys = new SessionKeys({
       store: sessions,
       count: (reason) => given.counters.count('sessions', reason),

@@ -24,13 +24,22 @@ import {
 export class SharedRecords implements SessionStore {
   readonly #store: SessionStore;
   readonly #localGuestsOf: (short: KeyDigest) => Iterable<KeyDigest>;
+  readonly #hasDatabase: boolean;
   /** The handles of the guests of each record. */
   readonly #guests = new WeakMap<HeldSession, Map<KeyDigest, GuestSession>>();
   /** Collects the callbacks of {@link whenSafe} during a promotion, because a record takes only one. */
   #resuming: (() => void)[] | undefined;
 
-  /** @param localGuestsOf lists the guests that may have a handler or a connection here, with or without entries */
-  constructor(store: SessionStore, localGuestsOf: (short: KeyDigest) => Iterable<KeyDigest>) {
+  /**
+   * @param localGuestsOf lists the guests that may have a handler or a connection here, with or without entries
+   * @param hasDatabase whether a database decides which routing key is the first, so that no merge may change that
+   */
+  constructor(
+    store: SessionStore,
+    localGuestsOf: (short: KeyDigest) => Iterable<KeyDigest>,
+    hasDatabase: boolean,
+  ) {
+    this.#hasDatabase = hasDatabase;
     this.#store = store;
     this.#localGuestsOf = localGuestsOf;
   }
@@ -51,7 +60,7 @@ export class SharedRecords implements SessionStore {
       },
       lost: (record) => forEach(record, (session) => owner.lost(session)),
       merged: (record) => forEach(record, (session) => owner.merged(session)),
-      renaming: renamingBetween,
+      ...(!this.#hasDatabase && { renaming: renamingBetween }),
       hasCall: (record) => this.#sessionsIn(record).some((it) => owner.hasCall(it)),
       isInUse: (record) => this.#sessionsIn(record).some((it) => owner.isInUse(it)),
     });
