@@ -16,7 +16,9 @@ const expectations: Record<keyof ClusterOptions, [(value: unknown) => boolean, s
 /** Rejects the arguments of `simulate` that would otherwise be ignored, since many tests are not type-checked. */
 export function checkOptions(module: unknown, options: ClusterOptions): void {
   if (typeof module !== 'function')
-    throw new TypeError("simulate needs the module's function createApplication");
+    throw new TypeError(
+      "simulate needs the module's function createApplication; to test only a script, pass one that answers in place of your servers",
+    );
   for (const [name, value] of Object.entries(options)) {
     if (!Object.hasOwn(expectations, name)) {
       const known = Object.keys(expectations).join(', ');

@@ -105,9 +105,10 @@ async function siteFindings(settings: Settings, peer: OwnPeer): Promise<Finding[
   const shared = [...publicTargets(settings, resolved, own), ...floatingTargets(settings)];
   const targets = [...shared.filter((it) => !hasPath(it, overview)), ...listenerTargets(settings)];
   const isResting = status.body !== undefined && status.body.state !== 'ready';
+  const known = { isResting, hasScript: settings.rules.script !== undefined, overview };
   const probed = await Promise.all(
     targets.map((it) =>
-      targetFindings(it, { isLocal: own.includes(canonicalHost(it.address)), isResting, overview }),
+      targetFindings(it, { ...known, isLocal: own.includes(canonicalHost(it.address)) }),
     ),
   );
   const floating = settings.sip.floating?.public ?? [];

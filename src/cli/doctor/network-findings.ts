@@ -32,6 +32,7 @@ export interface Circumstances {
   readonly isLocal: boolean;
   /** Whether the peer of this host is joining or draining, and therefore rejects new calls on purpose. */
   readonly isResting: boolean;
+  readonly hasScript: boolean;
   readonly overview?: Overview | undefined;
 }
 
@@ -55,7 +56,7 @@ function rejectionFinding(
   check: string,
   { place, transport }: Target,
   status: number,
-  { isResting }: Circumstances,
+  { isResting, hasScript }: Circumstances,
 ): Finding {
   const text = `OPTIONS from this host got ${status}`;
   if (status === 503 && !transport.startsWith('http')) {
@@ -66,6 +67,8 @@ function rejectionFinding(
     return finding(result, check, `${text}: no new calls are accepted`, 'run "sailring status"');
   }
   if (place === 'outside') return finding('skipped', check, text, remedies.outside);
+  if (hasScript && transport.startsWith('http') && status < 500)
+    return finding('ok', check, `${text}, which may be the decision of the routing script`);
   return finding('warning', check, text, 'check that no other program uses this address');
 }
 

@@ -35,7 +35,7 @@ export function savedInputs(output: string): Inputs {
 export function readInputs(saved: Inputs, options: InitOptions): Inputs {
   if (options.rules !== undefined && extname(options.rules).toLowerCase() !== '.xml')
     throw new Error(
-      `--rules ${options.rules} is not an .xml file; for a plug-in, set rules.file with --settings`,
+      `--rules ${options.rules} is not an .xml file; name a plug-in as rules.file, or a script as rules.script, in the file of --settings`,
     );
   const ofOptions = names.filter((name) => name !== 'script');
   const inputs: Inputs = Object.fromEntries(

@@ -16,6 +16,6 @@ export function scriptNotes(settings: string | undefined): string[] {
   const name = scriptName(settings);
   if (name === undefined) return [];
   return [
-    `init copies ${name}, but nothing that it imports; put your imported files into each host's folder, and before install.sh, run "npm install --prefix /etc/sailring PACKAGE" on each host for your npm packages`,
+    `init copies ${name}, but nothing that it imports; put your imported files into each host's folder, and before install.sh, run "npm install --prefix /etc/sailring PACKAGE" and "npm pkg set --prefix /etc/sailring type=module" on each host for your npm packages`,
   ];
 }

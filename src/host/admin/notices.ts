@@ -29,7 +29,7 @@ export function clusterNotices({
       .filter(({ isBlockedLink }) => isBlockedLink !== true)
       .map(({ peer, text, isHarmful }) => ({ text: `${peer} ${text}`, isReason: isHarmful })),
     ...odd.map((peer) => ({
-      text: `the rules of ${peer} differ from those of the cluster (${rules.clusters}), so peers may route the same call differently; deploy the same rule file and routing script on all peers, or run "sailring rules set"`,
+      text: `the rules of ${peer} differ from those of the cluster (${rules.clusters}), so peers may route the same call differently; deploy the same rule file and routing script on all peers; "sailring rules set" does that for a rule file`,
       isReason: rules.isOverdue,
     })),
   ];

@@ -25,6 +25,7 @@ export function scriptDecision(
 ): string | undefined {
   if (rejection?.cause === 'script') return responseText(rejection.status, rejection.headers ?? []);
   if (decided === undefined || followsAnother(message)) return undefined;
+  if (decided.hasFailed) return 'failed, so the call is unchecked';
   const { pool, key, trunks, received, headerNames } = decided;
   const uri = received === undefined ? undefined : shownUri(message.requestUri);
   return decisionText({ pool, key, trunks, uri, headerNames });

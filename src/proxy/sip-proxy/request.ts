@@ -61,6 +61,8 @@ export interface Decided {
   readonly received: Buffer | undefined;
   /** Corrects what the Routes and the Request-URI of the changed request say, wherever that would undo the decision. */
   readonly reroute?: ((read: Recognised, message: SipMessage) => Recognised) | undefined;
+  /** Set if the stage has failed, and lets the request pass unchanged. */
+  readonly hasFailed?: true | undefined;
   /** Whether another peer may have delivered or rejected a copy of the request, so that the directory must be queried. */
   readonly mayHaveRival?: boolean | undefined;
   /** Returns whether a CANCEL has entered at any peer since the decision. */

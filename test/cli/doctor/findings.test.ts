@@ -120,6 +120,13 @@ describe('the finding of a probe', () => {
     assert.deepEqual(results, ['ok', 'skipped', 'skipped']);
   });
 
+  it('is no warning for an HTTP rejection that a routing script may have sent', () => {
+    const resultOf = (hasScript: boolean): string =>
+      probeFinding({ ...target, transport: 'http' }, { status: 403 }, { ...remote, hasScript })
+        .result;
+    assert.deepEqual([resultOf(true), resultOf(false)], ['ok', 'warning']);
+  });
+
   it('is no warning for the 503 of a draining peer', () => {
     const found = probeFinding(target, { status: 503 }, { isLocal: true, isResting: true });
     assert.equal(found.result, 'skipped');

@@ -159,7 +159,7 @@ async function loadPlugin(
   if (!isRulePlugin(module)) {
     return failure(
       file,
-      'the module is not a rule plug-in; it must export sipKey, httpKey, sipPool or httpPool',
+      'the module is not a rule plug-in; it must export sipKey, httpKey, sipPool or httpPool; a routing script belongs in rules.script, and its test cases need "decision"',
     );
   }
   const rules = createPluginRules(module, tools, onPluginFault);

@@ -237,6 +237,17 @@ describe('A failure of the script', () => {
     });
   }
 
+  it('shows in the trace of an emergency call', async () => {
+    const site = new ScriptedSite(never);
+    site.client().send({ uri: 'sip:112@example.com' });
+    await site.run(scriptLimits.emergencyMs + 100);
+    const hops = site.site.cluster.running.flatMap(({ core }) => {
+      const calls = core.trace!.calls({}).map(([call]) => call);
+      return core.trace!.hops({ calls }).hops;
+    });
+    assert.match(JSON.stringify(hops), /failed, so the call is unchecked/u);
+  });
+
   it('ends no established call', async () => {
     const site = new ScriptedSite(() => undefined);
     for (const server of site.site.servers.values()) server.behaviour = () => ({ ringMs: 10 });

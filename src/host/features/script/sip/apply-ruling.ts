@@ -40,7 +40,7 @@ export function applyRuling(
 ): SipRequest | Verdict {
   if ('answer' in ruling) return { kind: 'answer', answer: ruling.answer };
   const { message } = request;
-  const { uri, pool, key, trunks, removed: headerNames, lines } = ruling;
+  const { uri, pool, key, trunks, removed: headerNames, lines, hasFailed } = ruling;
   const received = uri === undefined ? undefined : asReceived(request).bytes;
   const reroute = reroutingOf(request, ruling);
   const decided = {
@@ -49,6 +49,7 @@ export function applyRuling(
     trunks,
     headerNames,
     lines,
+    hasFailed,
     received,
     reroute,
     mayHaveRival,

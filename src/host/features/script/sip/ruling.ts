@@ -20,9 +20,13 @@ export interface Forwarding extends HeaderEdits {
   readonly pool?: string | undefined;
   readonly key?: string | undefined;
   readonly trunks?: readonly string[] | undefined;
+  readonly hasFailed?: true;
 }
 
 export const unchanged: Forwarding = noHeaderEdits;
+
+/** An emergency call goes on although the script has failed. */
+export const unchecked: Forwarding = { ...unchanged, hasFailed: true };
 
 /** What the validity of a decision depends on. */
 export interface RulingContext {

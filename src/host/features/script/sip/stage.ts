@@ -17,7 +17,7 @@ import { scriptLimits } from '../limits.ts';
 import type { ScriptRunner } from '../runner.ts';
 import { applyRuling, editHeaders } from './apply-ruling.ts';
 import { detailOf, nameOf, printOf, readDetail } from './entry.ts';
-import { rulingOf, unchanged, type Ruling } from './ruling.ts';
+import { rulingOf, unchecked, type Ruling } from './ruling.ts';
 import type { LocalRun, Rulings } from './rulings.ts';
 import { ShownRequest, type LoginParts } from './shown-request.ts';
 
@@ -103,7 +103,7 @@ export class SipScriptStage implements SipStage {
     const { options, runner } = this.#parts;
     const shown = new ShownRequest(request, this.#loginParts);
     runner.failed(shown, 'full', `${scriptLimits.waitingMax} requests are waiting for it already`);
-    if (shown.isEmergency) return applyRuling(request, unchanged, options, { mayHaveRival: true });
+    if (shown.isEmergency) return applyRuling(request, unchecked, options, { mayHaveRival: true });
     return request.arrival.transport === 'UDP' ? undecided : applyRuling(request, failed, options);
   }
 
@@ -166,7 +166,7 @@ export class SipScriptStage implements SipStage {
       call: () => script.sip!(shown),
       read: (decision) => rulingOf(decision, context),
       limitMs: Math.min(timeoutMs(), isEmergency ? scriptLimits.emergencyMs : Infinity),
-      done: (ruling) => end(ruling ?? (isEmergency ? unchanged : failed)),
+      done: (ruling) => end(ruling ?? (isEmergency ? unchecked : failed)),
     });
     if (abandon === undefined) return;
     run.cancel = () => {
