@@ -238,7 +238,7 @@ describe('A failure of the script', () => {
   }
 
   it('shows in the trace of an emergency call', async () => {
-    const site = new ScriptedSite(never);
+    const site = new ScriptedSite(never, { config: { trace: true } });
     site.client().send({ uri: 'sip:112@example.com' });
     await site.run(scriptLimits.emergencyMs + 100);
     const hops = site.site.cluster.running.flatMap(({ core }) => {
