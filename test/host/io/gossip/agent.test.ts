@@ -74,9 +74,17 @@ describe('agents on loopback', { timeout: 60_000 }, () => {
 
   it('suspect one at once when told that a link to it failed', async () => {
     const [one, , three] = await threePeers();
-    await three.agent.stop();
-    one.agent.probeSoon('three');
+    const pings = (): number => one.counters.get('gossip_packets_out', 'ping');
+    // A periodic probe that is still running would stand in for the new one.
+    await one.until(() => one.counters.get('gossip_packets_in', 'ack') >= pings());
+    // No timer can fire before the next await, so a further ping cannot be a periodic one.
+    const pingsBefore = pings();
+    const stopped = three.agent.stop();
     one.agent.probeSoon('nobody');
+    assert.equal(pings(), pingsBefore);
+    one.agent.probeSoon('three');
+    assert.equal(pings(), pingsBefore + 1);
+    await stopped;
     await one.sees('three', 'suspect');
   });
 
