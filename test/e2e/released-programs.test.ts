@@ -6,6 +6,7 @@ import { describe, it } from 'node:test';
 import { promisify } from 'node:util';
 import ts from 'typescript';
 import { typeEntries } from '../releases/surface/tree.ts';
+import { bySuite } from '../support/suite.ts';
 import { sourceOfRelease, testedReleases } from '../support/versions.ts';
 
 /* The examples and the `sailring/testing` tests of a release stand for the programs that its users have written. */
@@ -66,6 +67,22 @@ async function node(...args: string[]): Promise<string> {
   return stdout;
 }
 
+/** Runs test files in one process, which loads the package only once. Each file must have a test that passes. */
+async function assertPass(folder: string, files: readonly string[]): Promise<void> {
+  const main = join(folder, 'combined.mjs');
+  const runner = JSON.stringify(import.meta.resolve('../support/combined-files.ts'));
+  writeFileSync(main, `await (await import(${runner})).runCombined(${JSON.stringify(files)});`);
+  const output = await node('--test-reporter=spec', main);
+  // The runner reports the path of each file before its tests, and a test of its own after the last file.
+  for (const [at, file] of files.entries()) {
+    const end = `✔ ${files[at + 1] ?? 'the test files have run'}`;
+    const [, own = ''] = output.split(end)[0]!.split(`✔ ${file}`);
+    // A suite has both marks, and a test that passes has only the first.
+    const hasPassed = own.split('✔').length > own.split('▶').length;
+    assert.ok(hasPassed, `no test of ${relative(folder, file)} has passed`);
+  }
+}
+
 /** Compiles programs against the types of a source tree, as the manual says. Returns the errors by position. */
 function typeErrors(folder: string, files: readonly string[], tree: string): Map<string, string> {
   const paths = Object.entries(typeEntries).map(([name, file]): [string, string[]] => [
@@ -111,11 +128,11 @@ describe("The programs of a release, with today's package", () => {
         return files;
       };
 
-      for (const file of matching(/from 'sailring\/testing'/u)) {
-        await t.test(`passes ${relative(folder, file)}`, async () => {
-          assert.match(await node('--test-reporter=spec', file), /^ℹ pass [1-9]/mu);
-        });
-      }
+      await t.test('has tests that pass', async () => {
+        const files = matching(/from 'sailring\/testing'/u);
+        for (const together of bySuite({ full: [files], release: files.map((file) => [file]) }))
+          await assertPass(folder, together);
+      });
 
       await t.test('has example modules that respond as they did in the release', async () => {
         const main = join(root, 'test/support/try-modules-main.ts');
