@@ -44,6 +44,14 @@ export class Postgres {
     return `postgres://app:${encodeURIComponent(appPassword)}@127.0.0.1:${this.port}/${name}`;
   }
 
+  /** Drops the databases of earlier tests, because each takes 7 MB that a standby copies and a recovery flushes. */
+  async dropDatabases(): Promise<void> {
+    for (const { datname } of await this.query(
+      "SELECT datname FROM pg_database WHERE datname ~ '^store'",
+    ))
+      await this.query(`DROP DATABASE ${String(datname)} WITH (FORCE)`);
+  }
+
   /** Connects as the superuser to the database that a URL names. */
   async connect(url = 'postgres:///postgres'): Promise<pg.Client> {
     const client = new pg.Client(this.#adminUrl(new URL(url).pathname.slice(1)));

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { after, describe, it, type TestContext } from 'node:test';
+import { after, beforeEach, describe, it, type TestContext } from 'node:test';
 import { storeDriverLimits } from '../../../../src/host/io/store/limits.ts';
 import { makeCertificate } from '../../../support/certificate.ts';
 import { lowerLimits } from '../../../support/lower-limits.ts';
@@ -42,6 +42,7 @@ async function silencer(
 describe('The PostgreSQL driver', { skip: findTool('postgres') === undefined }, async () => {
   const server = await Postgres.start();
   after(() => server.remove());
+  beforeEach(() => server.dropDatabases());
 
   driverContract(
     () => server.database(),
