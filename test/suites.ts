@@ -12,20 +12,26 @@ import type { Suite } from './support/suite.ts';
 const longComputations = [
   'architecture',
   'index',
+  'audio/moves',
+  'host/config/{largest,mistyped-secrets}',
   'host/features/acme/year-of-faults',
   'bench/growth',
   'chaos/{chaos,database,installed,known-defects,scorecard,single-faults,voice}',
+  'cli/init-{layouts,overwrite,site}',
   'cluster/recorded/complete',
   'hops/digest',
   'protocol/dcr/released-pairs',
   'protocol/gossip/swim',
-  'sessions/recovery/{engines,hang-up,live-calls,recover}',
+  'sessions/recovery/{engines,hang-up,imitations,live-calls,no-harm,recover,resume-points}',
+  'sessions/store/{calls,foreign-contexts,races,repeated-invite,returns,stored-calls}',
   'releases/wire',
   'sessions/replication/replicated-store',
   'scenarios/{scenarios,suite}',
   'protocol/sip/{scanner-build,torture-mutations}',
   'sim/{gossip,overload}/*',
-  'sim/{crashing-sessions,full-instances}',
+  'sim/own-sessions/{collisions,guards,key-texts,modules}',
+  'sim/{absent-peers,call-batches,call-chart,closed-pages,crashing-sessions,full-instances,joined-calls,lasting-silence}',
+  'sim/{session-gate,trunk-account-faults,trunk-routes,trunk-topology,weak-evidence}',
   'sim/{bans,broken,call-probes,call-records,differing-views,failover,held-keys,http-overload,http-pools,instances}',
   'sim/{key-schemes,long-ringing,matrix,media-calls,media-engines,notices,overview,paths,polled-rooms,pool-histories,random}',
   'sim/{restart,rooms,sessions,shared-state,silent-home,site-hops,site-status,slow-links,suspicion,trunk-accounts,trunk-limits}',
@@ -35,7 +41,7 @@ const longComputations = [
 const slowInRealTime = [
   '{e2e,interop}/**/*',
   '**/*{.slow,-without-koffi}',
-  'cli/{local-cluster/{cluster,development},reload,start/process-output}',
+  'cli/{doctor/doctor,local-cluster/{cluster,development},reload,start/process-output}',
   'docs/{conference-example,shipped-tests}',
   'host/peer/tunnel-memory',
   'releases/surface',
@@ -131,15 +137,16 @@ const sharedProcesses = [
 
 /**
  * The full suite does the same for these simulations, which then also share the code that V8 has optimised. Shared
- * processes start first, so that the longest simulation does not run alone at the end.
+ * processes start first and in this order, so that the longest simulation does not run alone at the end.
  */
 const sharedSimulations = [
-  'chaos/chaos',
-  '{chaos/{database,installed,scorecard,single-faults,voice},scenarios/*}',
-  'sim/[a-h]*',
+  'chaos/{database,installed,scorecard,single-faults,voice}',
+  '{chaos/chaos,scenarios/*}',
   'sim/[i-z]*',
+  'sim/[a-h]*',
+  '{audio,sessions/{recovery,store},sim/own-sessions}/*',
   'sim/overload/*',
-  'sessions/recovery/*',
+  '{cli,host/config}/*',
 ];
 
 /** A file that measures its process, replaces its clock or has a hook around every test needs a process of its own. */
