@@ -47,7 +47,7 @@ describe('an embedded module loses nothing in overlapping faults', { skip: isPar
 
 describe('the guarantees hold in a stored history', { skip: isPartial }, () => {
   // The newest histories belong to the code that has changed last. The release suite plays all.
-  const played = bySuite({ full: regressions.slice(-16), release: regressions });
+  const played = bySuite({ full: regressions.slice(-8), release: regressions });
   for (const { name, history, losses } of played) {
     // Ten hosts or an outage of an hour take as long as several other histories.
     const isLong = history.hostCount >= 10 || (history.lull?.forMs ?? 0) > 3_000_000;

@@ -15,7 +15,7 @@ const unlinkedStartSeed = 270_108_318;
 const stalledWriteSeed = 270_111_220;
 
 describe('a module with a database loses nothing in overlapping faults', () => {
-  const drawn = seedsOf(bySuite({ full: 15, release: 60 })).map((seed) => databaseHistory(seed));
+  const drawn = seedsOf(bySuite({ full: 7, release: 60 })).map((seed) => databaseHistory(seed));
   for (const history of [
     ...drawn.map((it) => (it.seed % 4 < 2 ? withOperations(it) : it)),
     ...[returningAlarmSeed, unlinkedStartSeed, stalledWriteSeed].map((it) => databaseHistory(it)),

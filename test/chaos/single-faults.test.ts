@@ -138,7 +138,9 @@ describe('one fault loses no write and no call of an embedded module', () => {
     singleFaultHistory(4600036), // A resumed primary accepts a cancelled call, and then loses its session.
     singleFaultHistory(4800113), // The write of a resumed primary's alarm loses against a request at its successor.
     singleFaultHistory(5300134), // A former primary replies to a `drop` order with an outdated entry, and stays a replica.
-    ...rareSeeds.map(singleFaultHistory).map(withoutWorker),
+    ...bySuite({ full: rareSeeds.slice(-4), release: rareSeeds })
+      .map(singleFaultHistory)
+      .map(withoutWorker),
     ...seedsBySuite({ full: 6, release: 2 * lineCount })
       .map(singleFaultHistory)
       .map(withJoins),

@@ -18,7 +18,7 @@ const {
 const seed = Number(process.env['SAILRING_SEED'] ?? 1);
 const violationsShownMax = 20;
 const isSelected = names !== undefined || strength !== undefined;
-const rowsMax = isSelected ? Infinity : bySuite({ full: 4, release: Infinity });
+const rowsMax = isSelected ? Infinity : bySuite({ full: 3, release: Infinity });
 
 // Each scenario has its own rows, so that together they also cover most combinations of three options.
 const plans = (names?.split(',').map(scenarioNamed) ?? scenarios).map((scenario) => ({

@@ -74,14 +74,19 @@ describe('the matrix, broken on purpose', () => {
 
 describe('random runs, broken on purpose', () => {
   const seeds = Array.from({ length: 40 }, (_, index) => index + 1);
-  const red = (options: Partial<SimulationOptions>): number[] =>
-    seeds.filter((seed) => runRandom(seed, options).faults.length > 0);
+  /** Plays seeds only until more than `count` of them are red. */
+  const hasMoreRedThan = (count: number, options: Partial<SimulationOptions>): boolean =>
+    !seeds
+      .values()
+      .filter((seed) => runRandom(seed, options).faults.length > 0)
+      .drop(count)
+      .next().done;
 
   it('are red when the memories forget', () => {
-    assert.ok(red({ createMemory: () => new ForgetfulMemory() }).length > 10);
+    assert.ok(hasMoreRedThan(10, { createMemory: () => new ForgetfulMemory() }));
   });
 
   it('are red when directories know and answer nothing', () => {
-    assert.ok(red({ isDirectoryDown: true }).length > 5);
+    assert.ok(hasMoreRedThan(5, { isDirectoryDown: true }));
   });
 });

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { seededRandom } from '../../src/testing/seeded-random.ts';
+import { bySuite } from '../support/suite.ts';
 import { FailoverRun, scenariosOf, type Fault, type Scenario } from './failover.ts';
 import { clientTransports } from './site/peer-sockets.ts';
 
@@ -35,6 +36,8 @@ const seeds =
   only === undefined
     ? Array.from({ length: Number(count ?? 1) }, (_, index) => index + 1)
     : [Number(only)];
+/** The full suite plays each scenario with one of the two transports towards the servers, and the release suite with both. */
+const stride = isExhaustive ? 1 : bySuite({ full: 2, release: 1 });
 
 function check(scenario: Scenario, fault: Fault, seed: number): FailoverRun {
   const run = new FailoverRun(scenario, fault);
@@ -131,11 +134,12 @@ for (const direction of ['incoming', 'outgoing'] as const) {
   describe(`${direction} calls with failover, CANCEL, loss and a dying peer`, () => {
     // A peer cannot open a WebSocket, so no carrier is called over one.
     const transports = clientTransports.filter((it) => direction === 'incoming' || it !== 'WS');
-    for (const outside of transports) {
-      for (const inside of ['UDP', 'TCP'] as const) {
+    for (const [line, outside] of transports.entries()) {
+      for (const [column, inside] of (['UDP', 'TCP'] as const).entries()) {
         it(`end cleanly with ${outside} outside and ${inside} towards the servers`, () => {
           for (const seed of seeds) {
-            for (const scenario of scenariosOf({ direction, outside, inside }, seed)) {
+            const all = scenariosOf({ direction, outside, inside }, seed);
+            for (const scenario of all.filter((_, at) => (at + line + column) % stride === 0)) {
               const { faults } = check(scenario, { kind: 'none' }, seed);
               const chosen = isExhaustive ? faults : sample(faults, scenario.seed);
               for (const fault of chosen) check(scenario, fault, seed);

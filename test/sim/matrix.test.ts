@@ -35,8 +35,8 @@ function nameOf({ sprayer, keys, change }: Cell): string {
   return `${sprayer}, ${keys}, ${change}`;
 }
 
-/** The full suite plays every third cell, and begins with another one for each state. */
-const stride = bySuite({ full: 3, release: 1 });
+/** The full suite plays every fifth cell, and begins with another one for each state. */
+const stride = bySuite({ full: 5, release: 1 });
 
 for (const [offset, state] of ownerStates.entries()) {
   describe(`the owner is ${state}`, () => {

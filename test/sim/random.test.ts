@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { seedsBySuite } from '../support/suite.ts';
 import { runRandom } from './random.ts';
 
-const seeds = seedsBySuite({ full: 20, release: 240 });
+const seeds = seedsBySuite({ full: 10, release: 240 });
 const perTest = 20;
 
 it('a peer acknowledges the 487 of a call that it has failed over', () => {

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { seedsBySuite } from '../support/suite.ts';
 import { runSessions } from './sessions.ts';
 
-const seeds = seedsBySuite({ full: 20, release: 400 });
+const seeds = seedsBySuite({ full: 10, release: 400 });
 const perTest = 100;
 /** Runs in which nobody dies. */
 const disturbed = 100;
