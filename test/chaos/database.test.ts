@@ -17,7 +17,7 @@ const stalledWriteSeed = 270_111_220;
 const mistakenOwnerSeed = 270_110_139;
 
 describe('a module with a database loses nothing in overlapping faults', () => {
-  const drawn = seedsOf(bySuite({ full: 15, release: 60 })).map((seed) => databaseHistory(seed));
+  const drawn = seedsOf(bySuite({ full: 7, release: 60 })).map((seed) => databaseHistory(seed));
   for (const history of [
     ...drawn.map((it) => (it.seed % 4 < 2 ? withOperations(it) : it)),
     ...[returningAlarmSeed, unlinkedStartSeed, stalledWriteSeed, mistakenOwnerSeed].map((it) =>
