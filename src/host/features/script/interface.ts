@@ -16,7 +16,7 @@ export interface RoutingScript {
 
 export interface SipScriptRequest extends Omit<SipSubject, 'prefixDigitsMin'> {
   readonly clientHost: string;
-  /** The user part of the Request-URI, or the number of a `tel:` URI. It is still escaped, so that it is safe in another URI. */
+  /** The user part of the Request-URI, or the number of a `tel:` URI. Only needless escapes are decoded, so that it is safe in another URI. */
   readonly callee: string;
   /** The user part of From, also escaped. The sender has chosen it, and a login does not prove it. */
   readonly caller: string;

@@ -135,9 +135,17 @@ export class ShownRequest implements SipScriptRequest, RunSubject {
   }
 }
 
-/** The number of a `tel:` URI stands where a SIP URI has its host (RFC 3966 section 3). */
+/**
+ * The number of a `tel:` URI stands where a SIP URI has its host (RFC 3966 section 3). A server reads `%39` as `9`
+ * (RFC 3261 section 19.1.4), so such an escape must not evade the script's comparison.
+ */
 function userOf(uri: ReturnType<typeof readUri>): string {
-  return (uri?.scheme === 'tel' ? uri.hostPort : uri?.user) ?? '';
+  const user = (uri?.scheme === 'tel' ? uri.hostPort : uri?.user) ?? '';
+  if (!user.includes('%')) return user;
+  return user.replaceAll(/%[\da-f]{2}/giu, (escape) => {
+    const character = String.fromCodePoint(Number.parseInt(escape.slice(1), 16));
+    return /[\w+.!~*'()-]/u.test(character) ? character : escape.toUpperCase();
+  });
 }
 
 function isSet(value: unknown): value is string {
