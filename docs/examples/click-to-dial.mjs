@@ -35,4 +35,6 @@ export const createApplication = ({ call }) => ({
     await first.dialog?.end();
     return { status: 502, body: `rejected with ${(second ?? first).status}\n` };
   },
+  // The module has no timers to restart. Having this handler lets a drain hand the sessions over.
+  resumed() {},
 });

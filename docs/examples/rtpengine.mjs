@@ -83,4 +83,7 @@ export const createApplication = () => ({
   async ended(dialog) {
     if (dialog.isCaller) await release(dialog.callId);
   },
+
+  // The module has no timers to restart. Having this handler lets a drain hand the sessions over.
+  resumed() {},
 });

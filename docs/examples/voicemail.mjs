@@ -27,4 +27,6 @@ export const createApplication = () => ({
     if (request.method === 'REFER' && request.dialog.isCaller) request.respond({ status: 403 });
   },
   alarm: (session, name) => session.dialogs.find(({ id }) => id === name)?.end(),
+  // Having this handler lets a drain hand the sessions over, even before the first alarm is set.
+  resumed() {},
 });

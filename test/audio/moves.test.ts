@@ -311,28 +311,54 @@ describe('After a move', () => {
     assert.deepEqual(amounts, ['1234']);
   });
 
-  it('a drain waits for a running step, so that it runs once', async () => {
-    const bookings: number[] = [];
+  it('a drain waits for a running step, even while it asks for a key', async () => {
+    let sentCount = 0;
     const talk = async (call: AudioCall): Promise<void> => {
-      await call.step('round', async () => {
-        for (let round = 0; round < 4; round++) {
-          await call.step('book', async () => {
-            bookings.push(round);
-            await sleep(4_000, undefined, { ref: false });
-          });
-          await call.gather('more', { digits: 1, timeoutMs: 2_000 });
-        }
-      });
+      await call.step('verify', () => (sentCount++, call.gather('code', { timeoutMs: 8_000 })));
       await call.wait();
     };
     const site = await voiceSite(talk, { store: 'memory' });
     const call = await site.dial();
     const former = site.cluster.holderOf(call);
     site.cluster.drain(former);
-    await site.cluster.run(10_000);
+    await site.cluster.run(15_000);
     assert.notEqual(site.cluster.holderOf(call), former);
-    await site.cluster.run(20_000);
-    assert.deepEqual(bookings, [0, 1, 2, 3]);
+    assert.equal(sentCount, 1);
+  });
+
+  it('a drain moves a call between two steps, even if each follows at once', async () => {
+    const rounds: number[] = [];
+    const talk = async (call: AudioCall): Promise<void> => {
+      for (let round = 0; round < 20; round++)
+        await call.step('book', () => (rounds.push(round), sleep(4_000)));
+      await call.wait();
+    };
+    const site = await voiceSite(talk, { store: 'memory' });
+    const call = await site.dial();
+    const former = site.cluster.holderOf(call);
+    site.cluster.drain(former);
+    await site.cluster.run(100_000);
+    assert.notEqual(site.cluster.holderOf(call), former);
+    assert.deepEqual(rounds, [...Array.from({ length: 20 }).keys()]);
+  });
+
+  it('a drain waits for a step whose caller has hung up', async () => {
+    const notes: unknown[] = [];
+    const site = await voiceSite(
+      async (call) => {
+        const { session } = call.dialog;
+        notes.push(session.get('note'));
+        session.set('note', 'begun');
+        await call.step('save', async () => session.set('note', await sleep(8_000, 'saved')));
+      },
+      { store: 'memory' },
+    );
+    const call = await site.dial();
+    site.cluster.drain(site.cluster.holderOf(call));
+    await call.hangUp();
+    await site.cluster.run(15_000);
+    await site.dial();
+    assert.deepEqual(notes, [undefined, 'saved']);
   });
 
   it('a drain waits for an entry that has begun', async () => {

@@ -152,7 +152,7 @@ it('a call that was handed over is counted at its new primary until it ends', as
   const cluster = new SimulatedCluster(
     { seed: 1, peers: 2, sprayer: 'per-packet', config: moduleConfig },
     hostModule(
-      () => ({ sip: (request) => void request.accept() }),
+      () => ({ sip: (request) => void request.accept(), resumed: () => undefined }),
       () => undefined,
     ),
   );
@@ -197,15 +197,21 @@ describe('a drain of a module without `resumed`', () => {
           },
   });
 
-  it('moves a call whose session has no pending timer', async () => {
-    const cluster = await simulate(() => ({ sip: (request) => void request.accept() }), { rules });
+  it('keeps a call that a running handler ends later', async () => {
+    const awaiting: CreateApplication = () => ({
+      async sip(request) {
+        if (request.method !== 'INVITE') return;
+        const dialog = request.accept();
+        await new Promise((resolve) => setTimeout(resolve, 15_000));
+        await dialog.end();
+      },
+    });
+    const cluster = await simulate(awaiting, { rules });
     const call = cluster.phone('sip:ann@192.0.2.1').call(room);
     await cluster.run(500);
-    const first = cluster.holderOf(call);
-    cluster.drain(first);
-    await cluster.run(5_000);
-    assert.notEqual(cluster.holderOf(call), first);
-    assert.equal(call.state, 'established');
+    cluster.drain(cluster.holderOf(call));
+    await cluster.run(20_000);
+    assert.equal(call.state, 'ended');
   });
 
   it('keeps a call and its event stream until the timer ends the call', async () => {

@@ -45,7 +45,6 @@ interface Outer {
   readonly course: Course;
   /** Makes the step depend on the sounds before it. */
   asks(): void;
-  readonly stay: Stay;
 }
 
 const messageCharactersMax = 200;
@@ -227,9 +226,7 @@ export class Course {
       if (this.#outer === undefined) this.#store();
       else this.asks();
     };
-    const course = new Course(this.dialog, inner, this.#store, { course: this, asks, stay });
-    // The outer step only waits for this one, which decides meanwhile whether the call may move.
-    this.#outer?.stay.suspend();
+    const course = new Course(this.dialog, inner, this.#store, { course: this, asks });
     try {
       const result = await course.follow(() => work({ isResumed, value: entry[2][0], save, stay }));
       // The first run gets the result as a later one would.
@@ -240,7 +237,6 @@ export class Course {
       throw error;
     } finally {
       this.#store();
-      await this.#outer?.stay.begin();
     }
     if (hasMoved(this.dialog)) throw new AudioEndedError();
     return structuredClone(entry[2][0]) as Result;

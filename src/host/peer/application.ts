@@ -47,7 +47,7 @@ export async function applicationFactory(config: Config): Promise<ApplicationFac
     surviveUncaughtErrors(log, counters);
     // The end of this turn would come before the next read of the sockets.
     const pacer = new BodyPacer(peerClock.now, (next) => atTurnEnd(() => atTurnEnd(next)));
-    replaceSchedulingGlobals(pacer);
+    replaceSchedulingGlobals(pacer, core.database !== undefined);
     const host = new EmbeddedApplicationHost({
       instance: core.config.name,
       pool: core.config.pool,

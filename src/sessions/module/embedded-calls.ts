@@ -29,6 +29,7 @@ import type { Gate, Gates } from './gates.ts';
 import { EarlyDialogs } from './dialogs/early-dialogs.ts';
 import { withTag } from './messages/option-tags.ts';
 import { OwnRegistrations } from './own-registrations.ts';
+import { Postponements } from './postponements.ts';
 import { requestFieldsWith } from './supervision/session-timer.ts';
 import { checkUri, contactField, senderOf } from './messages/call-address.ts';
 import {
@@ -141,6 +142,7 @@ export class EmbeddedCalls implements DialogActions {
   readonly early: EarlyDialogs;
   readonly supervisor: CallSupervisor;
   readonly gates: Gates;
+  readonly postponements: Postponements;
   readonly #options: EmbeddedCallsOptions;
   readonly #requests: ClientRequests;
   readonly #registrations: OwnRegistrations;
@@ -155,6 +157,7 @@ export class EmbeddedCalls implements DialogActions {
     const { guard, count, now, unixMs, schedule } = options;
     this.#options = options;
     this.gates = options.gates;
+    this.postponements = new Postponements(store);
     const shared = { count, now, schedule };
     this.dialogs = new StoredDialogs({
       ...shared,
@@ -529,10 +532,6 @@ export class EmbeddedCalls implements DialogActions {
     const media = negotiatedMedia(answer);
     if (media !== record.media) this.dialogs.change(dialog, { media });
     return Buffer.from(answer);
-  }
-
-  isMoving({ session }: StoredDialog): boolean {
-    return this.#options.sessions.isMoving(session.key);
   }
 
   remoteAddressOf({ record }: StoredDialog): string | undefined {

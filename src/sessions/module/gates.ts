@@ -6,7 +6,6 @@ import type { Confirmation, Outcome } from '../store/round.ts';
 import { SessionStoreError } from '../store/store-error.ts';
 import type { SessionKeys } from './collisions/session-keys.ts';
 import { delayBy, OpenWrites, type Wait } from './open-writes.ts';
-import type { PendingTimers } from './pending-timers.ts';
 import { ReplicaConfirmation } from './replica-confirmation.ts';
 import type { SessionLabel } from './session-entries.ts';
 import type { StoredSessions } from './stored-sessions.ts';
@@ -31,8 +30,6 @@ export interface GatesOptions {
   readonly store: SessionStore;
   /** Undefined if all values are in replicated memory. */
   readonly stored: StoredSessions | undefined;
-  /** Returns undefined if nothing depends on the module's timers. */
-  readonly timers: () => PendingTimers | undefined;
   readonly keys: SessionKeys;
   readonly now: () => number;
 }
@@ -113,8 +110,8 @@ export class Gates {
 
   /** Runs code of the module as part of a visit. */
   run<Result>(visit: Visit, call: () => Result): Result {
-    const timers = this.#options.timers();
-    return this.#context.run(visit, timers ? () => timers.run(visit, call) : call);
+    const { stored } = this.#options;
+    return this.#context.run(visit, stored ? () => stored.timers.run(visit, call) : call);
   }
 
   /**

@@ -354,7 +354,7 @@ export interface Dialog {
   acknowledged(): Promise<boolean>;
   /**
    * Keeps the call at this instance during the first minute of a drain, until you dispose of the result. Use it for work
-   * outside a handler that must not be interrupted. The result is undefined if the call is being handed over right now.
+   * outside a handler that must not be interrupted. The result is undefined if the call is about to move.
    */
   postponeMove(): Disposable | undefined;
   /**
@@ -693,7 +693,8 @@ export interface EmbeddedApplication {
    * values and alarms are restored, but timers are not: start them again here. It also runs after a partition, if a
    * dialog with values has come from the other side or has had its media moved there.
    *
-   * Without this handler, a draining instance keeps each session that has a pending timer, unless the module uses alarms.
+   * A drain hands sessions over only if the instance has had an alarm or the module has this handler, even an empty one. Otherwise the draining instance
+   * keeps its sessions, so that their timers still run, until it is disabled.
    */
   resumed?(session: Session): void;
   /**

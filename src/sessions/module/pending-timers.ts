@@ -4,7 +4,6 @@ import type { Visit } from './visit.ts';
 
 /*
  * A timer cannot wait for the database, so its session must stay in memory and at its instance until the timer has fired.
- * With any store, a move loses the timer unless the module starts it again, so a drain leaves such a session where it is.
  * A timer belongs to the session of the handler that started it, directly or through other timers.
  */
 
@@ -20,8 +19,6 @@ export interface PendingTimer {
   readonly startedMs: number;
   readonly visit: Visit;
 }
-
-const sweepStartsMin = 256;
 
 /** The timers of an instance, and the visit to which the running code belongs. */
 const starter = new AsyncLocalStorage<readonly [PendingTimers, Visit]>();
@@ -47,8 +44,6 @@ export function outsideModule<Result>(call: () => Result): Result {
 export class PendingTimers {
   readonly #timers = new Map<KeyDigest, PendingTimer[]>();
   readonly #outlasted = new WeakSet<Visit>();
-  /** The number of timers that may start before the ended ones are forgotten. */
-  #startsLeft = 0;
   readonly #now: () => number;
   readonly #firedLate: (key: KeyDigest) => void;
 
@@ -64,7 +59,6 @@ export class PendingTimers {
   }
 
   started(visit: Visit, state: ModuleTimerState): void {
-    if (--this.#startsLeft < 0) this.#startsLeft = sweepStartsMin + this.keys(() => true).length;
     const timers = this.#timers.get(visit.key) ?? [];
     timers.push({ state, startedMs: this.#now(), visit });
     this.#timers.set(visit.key, timers);

@@ -1,9 +1,5 @@
-import {
-  hasRoom,
-  type EntryReader,
-  type HeldSession,
-  type SessionUse,
-} from '../replication/store.ts';
+import type { EntryReader } from '../replication/diverged-copies.ts';
+import { hasRoom, type HeldSession, type SessionUse } from '../replication/store.ts';
 import type { SessionLabel } from './session-entries.ts';
 
 /* A replicated session has its label as an entry, so that its next primary knows its name. */

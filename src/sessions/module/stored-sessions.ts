@@ -10,7 +10,7 @@ import type { Round } from '../store/round.ts';
 import type { CopyOwner, SessionDatabase } from '../store/session-database.ts';
 import { applicationLimits } from './limits.ts';
 import { completedLabel } from './session-entries.ts';
-import type { PendingTimers } from './pending-timers.ts';
+import { PendingTimers } from './pending-timers.ts';
 import { labelEntry, writeLabel } from './session-label.ts';
 import { SessionTies, type SessionTiesOptions } from './session-ties.ts';
 import { StoredCalls, type StoredCallsOptions } from './stored-calls.ts';
@@ -29,12 +29,12 @@ export interface StoredSessionsOptions extends StoredCallsOptions, SessionTiesOp
   /** Called when another instance has written to a session, so that the clients of this one have missed a change. */
   readonly changedElsewhere: (key: KeyDigest) => void;
   readonly unloaded: (key: KeyDigest) => void;
-  readonly timers: PendingTimers;
   /** Lists the keys of the sessions that have any request in progress, or a connection. */
   readonly busyKeys: () => Iterable<KeyDigest>;
 }
 
 export class StoredSessions implements CopyOwner {
+  readonly timers: PendingTimers;
   readonly ties: SessionTies;
   readonly calls: StoredCalls;
   readonly #options: StoredSessionsOptions;
@@ -46,7 +46,8 @@ export class StoredSessions implements CopyOwner {
   constructor(options: StoredSessionsOptions) {
     this.#options = options;
     this.#database = options.database;
-    this.ties = new SessionTies(options, options.timers);
+    this.timers = new PendingTimers(options.database.clock.now, (key) => this.ties.timerFired(key));
+    this.ties = new SessionTies(options, this.timers);
     this.calls = new StoredCalls(options);
     this.#expiry = new StoredExpiry(options.database, {
       isInUse: options.isInUse,
@@ -225,7 +226,7 @@ export class StoredSessions implements CopyOwner {
   /** A pending timer counts as a use unless it is unreferenced, and marks even a session that has no value yet. */
   scanning(): void {
     this.#expiry.scanning();
-    for (const key of this.#options.timers.keys(({ state }) => state.hasRef()))
+    for (const key of this.timers.keys(({ state }) => state.hasRef()))
       if (this.for(key)?.find(key) !== undefined) this.mark(this.copyOf(key));
   }
 

@@ -226,10 +226,6 @@ export function renamed(
   return changes.map(([name, clock, text]) => [newName(name), clock, text]);
 }
 
-export function readerOf(changes: readonly EntryChange[]): Pick<Entries, 'get'> {
-  return { get: (wanted) => changes.find(([name]) => name === wanted)?.[2] ?? undefined };
-}
-
 /** Orders two changes of one entry. A tie is broken alike on all instances: a removal wins, then the greater text. */
 function isLater([, clock, text]: EntryChange, [, otherClock, otherText]: EntryChange): boolean {
   if (clock !== otherClock) return clock > otherClock;

@@ -1,5 +1,6 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
-import { readerOf, renamed, type EntryChange } from './entries.ts';
+import { mergeCopy, readerOf } from './diverged-copies.ts';
+import { renamed, type EntryChange } from './entries.ts';
 import { cannotSet } from './entry-limits.ts';
 import type { PrimaryUpdate } from './messages.ts';
 import type { PrimaryRole, SessionRecord } from './record.ts';
@@ -80,11 +81,12 @@ export class PrimaryWrites {
     received: readonly EntryChange[],
   ): boolean {
     const { key, entries, lastWrite } = record;
-    const newName = this.#parts.attached.owner?.renaming?.(key, readerOf(received), entries);
+    const ownership = this.#parts.attached.owner?.ownershipOf?.(key);
+    const newName = ownership?.renaming(key, readerOf(received), entries);
     const changes = newName === undefined ? received : renamed(received, newName);
     const theirs = blindWrites?.giveWay(changes, entries) ?? changes;
     if (entries.wouldUndo(theirs, ownSince)) this.#parts.departures.discarded(key, lastWrite);
-    return entries.merge(theirs);
+    return mergeCopy(record, theirs, ownership);
   }
 
   #checkWrite(record: SessionRecord, name: string, text: string, use: SessionUse): void {

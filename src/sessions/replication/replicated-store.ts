@@ -205,9 +205,9 @@ export class ReplicatedStore implements SessionStore {
     if (this.holderOf(key) === undefined) this.#departures.returned(key);
   }
 
-  isMoving(key: KeyDigest): boolean {
+  isMoving(key: KeyDigest, withinMs = 0): boolean {
     const primary = this.#records.get(key)?.primary;
-    return primary !== undefined && this.#attached.handover?.isLeaving(primary) === true;
+    return primary !== undefined && this.#attached.handover?.isLeaving(primary, withinMs) === true;
   }
 
   hasLeft(key: KeyDigest): boolean {

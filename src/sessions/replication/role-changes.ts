@@ -1,5 +1,6 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
 import { own } from '../../base/own-text.ts';
+import { mergeCopy } from './diverged-copies.ts';
 import type { EntryChange } from './entries.ts';
 import { sessionLimits } from './limits.ts';
 import type { Primary } from './messages.ts';
@@ -102,7 +103,7 @@ export class RoleChanges {
     const wasOvertaken = !isHandedOver && roles.wasPresent(primary);
     const isCurrent = wasOvertaken && !roles.hasJustPaused;
     const isKept = isCurrent && theirs && primary.survives(holder.instance, theirs);
-    record.entries.merge(theirs ?? []);
+    mergeCopy(record, theirs ?? [], attached.owner?.ownershipOf?.(record.key));
     record.becomeReplica(holder, wasOvertaken);
     admission.count(record);
     departures.left(record.key, ports.now());

@@ -104,9 +104,12 @@ export class SessionHandover {
   }
 
   /** See `SessionStore.isMoving`. */
-  isLeaving({ record, offeredUntilMs }: PrimaryRole): boolean {
-    const isReturning = this.#closing.get(record)?.isReturning === true;
-    return isReturning || this.#parts.ports.now() < offeredUntilMs;
+  isLeaving({ record, offeredUntilMs }: PrimaryRole, withinMs = 0): boolean {
+    const nowMs = this.#parts.ports.now();
+    const patientUntilMs = (this.#drain?.beganMs ?? Infinity) + sessionLimits.ringingPatienceMs;
+    const isDue =
+      this.#drain?.sparesRinging === true && withinMs > 0 && nowMs + withinMs > patientUntilMs;
+    return isDue || this.#closing.get(record)?.isReturning === true || nowMs < offeredUntilMs;
   }
 
   /** Returns whether a new request must wait because its session is closing, and then starts the limit on that wait. */
@@ -157,8 +160,7 @@ export class SessionHandover {
   /** The code that a timer begins may place a call and write later, so its session stays until it has been quiet for a while. */
   #timed(drain: Drain | undefined): Iterable<KeyDigest> {
     const { ports, activity } = this.#parts;
-    if (drain === undefined || drain.isEnding === true) return [];
-    if (activity.stored === undefined) return activity.pinned();
+    if (drain === undefined || drain.isEnding === true || activity.stored === undefined) return [];
     const { beganMs, timed } = drain;
     const nowMs = ports.now();
     if (nowMs <= beganMs + sessionLimits.handoverTimersMs) {
@@ -166,7 +168,7 @@ export class SessionHandover {
       for (const [key] of activity.work()) if (timed.has(key)) timed.set(key, nowMs);
     }
     for (const [key, atMs] of timed) if (nowMs - atMs > sessionLimits.handlersMs) timed.delete(key);
-    return [...timed.keys(), ...activity.pinned()];
+    return timed.keys();
   }
 
   #beginReturns(): void {

@@ -1,4 +1,5 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
+import type { Ownership } from './diverged-copies.ts';
 import type { SipMessage } from '../../protocol/sip/index.ts';
 
 /**
@@ -27,8 +28,6 @@ export interface HeldSession {
   set(name: string, value: string | undefined, use?: SessionUse): void;
 }
 
-export type EntryReader = Pick<HeldSession, 'get'>;
-
 /** The application's callbacks for changes that the store initiates. */
 export interface SessionOwner {
   /** Called when this instance has been promoted to the session's primary. */
@@ -37,15 +36,8 @@ export interface SessionOwner {
   lost(session: HeldSession): void;
   /** Called when entries from another primary have been merged in. */
   merged(session: HeldSession): void;
-  /**
-   * Two primaries may have given the same names to unrelated entries. In that case, this returns the function that translates
-   * the names of one copy into those of the other, so that a merge keeps those entries apart.
-   */
-  renaming?(
-    key: KeyDigest,
-    from: EntryReader,
-    to: EntryReader,
-  ): ((name: string) => string) | undefined;
+  /** Returns undefined unless several sessions may share the record, and its primary chooses their owner. */
+  ownershipOf?(key: KeyDigest): Ownership | undefined;
   /** Returns whether a session has a call, whose replica even a full instance stores. */
   hasCall(session: HeldSession): boolean;
   /** Returns whether a session has a dialog, an alarm or a WebSocket, so that it must not be dropped for room. */
@@ -71,10 +63,8 @@ export interface StoredActivity {
 export interface SessionActivity {
   /** Undefined if all values are in replicated memory. */
   readonly stored?: StoredActivity | undefined;
-  /** Whether another instance could serve the sessions now. If not, they stay in a drain. */
+  /** Whether the application can restart a session's timers at another instance. If not, its sessions stay in a drain. */
   canResume(): boolean;
-  /** Lists the keys of the sessions with a pending timer that no other instance would start again. They stay in a drain too. */
-  pinned(): Iterable<KeyDigest>;
   /** Lists the ringing calls and the requests in progress, each with the key of its session. */
   work(): Iterable<readonly [key: KeyDigest, work: object]>;
   /** Lists the keys of the sessions whose requests a handler is working on. A call that rings is not among them. */
@@ -129,8 +119,11 @@ export interface SessionStore {
   admitted(key: KeyDigest): void;
   /** Returns whether another instance has the session, so that this one must not act for it. */
   hasLeft(key: KeyDigest): boolean;
-  /** Returns whether a session is on offer or about to return to its owner, so that no alarm may begin here. */
-  isMoving(key: KeyDigest): boolean;
+  /**
+   * Returns whether a session is on offer or about to return to its owner, so that no alarm may begin here.
+   * @param withinMs also counts a drain whose patience with ringing calls ends within this time
+   */
+  isMoving(key: KeyDigest, withinMs?: number): boolean;
   /** Records that the application has tried to write to a session that has left. */
   discarded(key: KeyDigest): void;
   /** Returns a mark of the present moment for {@link hasDiscardedSince}. */

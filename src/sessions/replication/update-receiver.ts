@@ -1,4 +1,4 @@
-import { readerOf } from './entries.ts';
+import { mergeCopy, readerOf, type Ownership } from './diverged-copies.ts';
 import { sessionLimits } from './limits.ts';
 import {
   isSameProcess,
@@ -100,7 +100,7 @@ export class UpdateReceiver {
     if (role.kind === 'replica' && !isSameProcess(known.holder, holder)) {
       const isLater = precedes(known.holder, holder) || known.entries.clock > clock;
       if (isLater && this.#parts.reachability.isAlive(known.holder)) return { result: 'kept' };
-      known.entries.merge(entries);
+      mergeCopy(known, entries, this.#parts.attached.owner?.ownershipOf?.(known.key));
       this.#parts.admission.count(known);
       if (known.entries.size > 0) return { result: 'kept' };
     }
@@ -114,17 +114,18 @@ export class UpdateReceiver {
 
   /** Accepts the sender as the primary and applies its update to the local replica. */
   #storeReplica(known: SessionRecord, holder: Primary, item: ReplicationItem): ReplicationReply {
-    const { admission, records } = this.#parts;
+    const { admission, records, attached } = this.#parts;
     const isSame = isSameProcess(known.holder, holder);
     const { entries, role } = known;
     if (item.since === 0 && isSame) entries.forget(item.entries, item.forgottenTo);
     const copies = [...role.copies.keys()];
     const formerPrimaries = isSame || role.kind === 'tombstone' ? [] : [known.holder.instance];
-    if (item.since === 0) this.#adoptNames(known, holder, item);
-    const more = item.since === 0 ? entries.beyond(item.entries, item.clock) : [];
+    const ownership = item.since === 0 ? attached.owner?.ownershipOf?.(known.key) : undefined;
+    this.#adoptNames(known, holder, item, ownership);
     entries.advance(item.clock);
     if (known.role.kind === 'primary') this.#changes.demote(known.role, holder, item.entries);
-    else entries.merge(item.entries);
+    else mergeCopy(known, item.entries, ownership);
+    const more = item.since === 0 ? entries.beyond(item.entries, item.clock) : [];
     this.#changes.follow(known, holder);
     adopt(known, item, formerPrimaries);
     admission.count(known);
@@ -138,9 +139,14 @@ export class UpdateReceiver {
   }
 
   /** Gives the local entries the names that they have at a new primary. The application must first let go of them. */
-  #adoptNames(known: SessionRecord, holder: Primary, item: ReplicationItem): void {
+  #adoptNames(
+    known: SessionRecord,
+    holder: Primary,
+    item: ReplicationItem,
+    ownership: Ownership | undefined,
+  ): void {
     const { key, entries, role } = known;
-    const newName = this.#parts.attached.owner?.renaming?.(key, entries, readerOf(item.entries));
+    const newName = ownership?.renaming(key, entries, readerOf(item.entries));
     if (newName === undefined) return;
     if (role.kind === 'primary') this.#changes.demote(role, holder);
     entries.rename(newName);

@@ -17,7 +17,6 @@ const idleModule: SessionActivity = {
   ringing: () => [],
   bridging: () => [],
   canResume: () => true,
-  pinned: () => [],
   drainBegan: () => undefined,
   closeWebSockets: () => new Set(),
   moved: () => undefined,

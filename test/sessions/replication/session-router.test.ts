@@ -198,7 +198,6 @@ describe('a request that comes to a copy', () => {
     const ignore = (): void => undefined;
     const idle = {
       canResume: () => true,
-      pinned: () => [],
       work: () => [],
       drainBegan: ignore,
       moved: ignore,

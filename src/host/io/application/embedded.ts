@@ -26,7 +26,6 @@ import { SharedRecords } from '../../../sessions/module/collisions/shared-record
 import { Gates } from '../../../sessions/module/gates.ts';
 import type { SessionAccess } from '../../../sessions/module/session-access.ts';
 import { SessionEditor } from '../../../sessions/module/session-editor.ts';
-import { PendingTimers } from '../../../sessions/module/pending-timers.ts';
 import { StoredSessions } from '../../../sessions/module/stored-sessions.ts';
 import { Visit, type Subject } from '../../../sessions/module/visit.ts';
 import type { SessionDatabase } from '../../../sessions/store/session-database.ts';
@@ -127,7 +126,6 @@ export class EmbeddedApplicationHost implements Application {
   /** Undefined until the module has started. */
   sessions: SessionAccess | undefined;
   readonly #stored: StoredSessions | undefined;
-  readonly #timers: PendingTimers;
   readonly #gates: Gates;
   readonly #web: EmbeddedWeb;
   readonly #alarms: Alarms;
@@ -166,17 +164,8 @@ export class EmbeddedApplicationHost implements Application {
     const { pacer = new BodyPacer(clock.now, (next) => schedule(clock.now() + 1, next)) } = options;
     this.#options = options;
     this.#errors = errors;
-    this.#timers = new PendingTimers(clock.now, (key) => this.#stored?.ties.timerFired(key));
     const stored = (this.#stored = options.durable && this.#store(options.durable));
-    const timers = (): PendingTimers | undefined =>
-      stored !== undefined || !this.#restartsTimers ? this.#timers : undefined;
-    const gates = (this.#gates = new Gates({
-      store: sessions,
-      stored,
-      timers,
-      keys,
-      now: clock.now,
-    }));
+    const gates = (this.#gates = new Gates({ store: sessions, stored, keys, now: clock.now }));
     this.#web = new EmbeddedWeb({
       ...clock,
       gates,
@@ -222,7 +211,6 @@ export class EmbeddedApplicationHost implements Application {
     return new StoredSessions({
       ...durable,
       settle,
-      timers: this.#timers,
       store: this.#options.sessions,
       loaded: (entries) => this.#alarms.load(entries),
       changedElsewhere: (key) =>
@@ -238,11 +226,6 @@ export class EmbeddedApplicationHost implements Application {
       connected: () => this.#web.connected(),
       busyKeys: () => [...Array.from(this.#work(), ([key]) => key), ...this.#web.keys()],
     });
-  }
-
-  /** Whether the module has a way to continue its timed work at another instance. */
-  get #restartsTimers(): boolean {
-    return this.#application?.resumed !== undefined || this.#alarms.isInUse;
   }
 
   get exchanges(): number {
@@ -334,15 +317,11 @@ export class EmbeddedApplicationHost implements Application {
     sessions.observe({
       stored: stored?.ties,
       // During an outage, only this instance has the values and alarms that its calls need.
-      canResume: () => stored?.isDown !== true,
-      // An unreferenced timer is normally the housekeeping of a library.
-      pinned: () =>
-        this.#restartsTimers
-          ? []
-          : this.#timers.keys(({ state, visit }) => state.hasRef() && !visit.isRunning),
+      canResume: () =>
+        (application.resumed !== undefined || this.#alarms.isInUse) && stored?.isDown !== true,
       work: () => this.#work(),
       handlers: () => this.#handlers(),
-      ringing: () => [...(this.#sip?.keys(true) ?? []), ...calls.dialogs.postponed()],
+      ringing: () => [...(this.#sip?.keys(true) ?? []), ...calls.postponements.keys()],
       bridging: () => calls.dialogs.bridging(),
       sessionOfDialog: (request) =>
         calls.dialogs.find(noDigest, dialogNameOf(request))?.session.key,
@@ -492,7 +471,7 @@ export class EmbeddedApplicationHost implements Application {
 
   /** An unreferenced timer is normally the housekeeping of a library. */
   #reportTimers(): void {
-    const keys = this.#stored && this.#timers.keys(({ state }) => state.hasRef());
+    const keys = this.#stored?.timers.keys(({ state }) => state.hasRef());
     if (keys === undefined || keys.length === 0) return;
     this.#options.log(
       'warn',

@@ -13,12 +13,12 @@ import { paceHiddenProducers } from './hidden-producers.ts';
 export { useStandardGlobals } from '../../../sessions/module/web/lazy/lazy-globals.ts';
 
 /** Replaces the globals that concern the event loop of a real peer. A simulated peer has virtual time instead. */
-export function replaceSchedulingGlobals(pacer: BodyPacer): void {
+export function replaceSchedulingGlobals(pacer: BodyPacer, hasDatabase: boolean): void {
   // `WritableStreamDefaultWriter.prototype.write` and `CompressionStream.prototype.writable` pace the producers of bodies.
   paceHiddenProducers(pacer);
   // `setTimeout`, `setInterval`, `timers.setTimeout`, `timers.setInterval` and `timers/promises.setTimeout` keep a session
-  // in place while it has a pending timer.
-  watchTimers(timerStarted, timerFired);
+  // in memory while it has a pending timer.
+  if (hasDatabase) watchTimers(timerStarted, timerFired);
 }
 
 /** Replaces the globals that concern web messages. Call it before the module is imported, because a library may keep one. */

@@ -1,8 +1,9 @@
 import type { KeyDigest } from '../../../base/key-digest.ts';
 import { longDigest, restLength, restOfDigest, tagOfDigest } from '../../../protocol/ring/index.ts';
-import type { EntryReader, HeldSession, SessionUse } from '../../replication/store.ts';
+import type { EntryReader, Ownership } from '../../replication/diverged-copies.ts';
+import type { HeldSession, SessionUse } from '../../replication/store.ts';
 import { hashOf } from '../session-entries.ts';
-import { readLabel } from '../session-label.ts';
+import { labelEntry, readLabel } from '../session-label.ts';
 
 /** The name of a guest's entry in a shared record is this prefix, the rest of the guest's digest, and the entry's own name. */
 export const guestPrefix = 'g:';
@@ -57,16 +58,21 @@ export function guestsAmong(record: HeldSession): readonly string[] {
   return [...new Set(Array.from(record.namesWith(guestPrefix), restIn))];
 }
 
+export const firstKeyOwnership: Ownership = {
+  entry: labelEntry,
+  isOwned: (name) => !name.startsWith(guestPrefix),
+  renaming: renamingBetween,
+};
+
 /**
  * Each side of a partition may begin a record with another routing key. This returns the function that makes the first
  * routing key of one copy a guest of the other copy, whose own first key then ceases to be a guest.
  */
-export function renamingBetween(
+function renamingBetween(
   key: KeyDigest,
   from: EntryReader,
   to: EntryReader,
 ): ((name: string) => string) | undefined {
-  if (tagOfDigest(key) === '') return undefined;
   const [former, next] = [from, to].map((copy) => {
     const hash = hashOf(readLabel(copy));
     return hash && guestPrefix + restOfDigest(longDigest(key, hash));

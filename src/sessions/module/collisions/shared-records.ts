@@ -1,5 +1,10 @@
 import type { KeyDigest } from '../../../base/key-digest.ts';
-import { longDigest, restOfDigest, shortDigest } from '../../../protocol/ring/index.ts';
+import {
+  longDigest,
+  restOfDigest,
+  shortDigest,
+  tagOfDigest,
+} from '../../../protocol/ring/index.ts';
 import type {
   HeldSession,
   SessionActivity,
@@ -12,7 +17,7 @@ import {
   guestPrefix,
   guestsAmong,
   namesOfGuest,
-  renamingBetween,
+  firstKeyOwnership,
 } from './guest-session.ts';
 
 /**
@@ -60,7 +65,8 @@ export class SharedRecords implements SessionStore {
       },
       lost: (record) => forEach(record, (session) => owner.lost(session)),
       merged: (record) => forEach(record, (session) => owner.merged(session)),
-      ...(!this.#hasDatabase && { renaming: renamingBetween }),
+      ownershipOf: (key) =>
+        this.#hasDatabase || tagOfDigest(key) === '' ? undefined : firstKeyOwnership,
       hasCall: (record) => this.#sessionsIn(record).some((it) => owner.hasCall(it)),
       isInUse: (record) => this.#sessionsIn(record).some((it) => owner.isInUse(it)),
     });
@@ -88,7 +94,6 @@ export class SharedRecords implements SessionStore {
       },
       work: () => Iterator.from(activity.work()).map(([key, work]) => [shortDigest(key), work]),
       handlers: () => shortened(activity.handlers()),
-      pinned: () => shortened(activity.pinned()),
       ringing: () => shortened(activity.ringing()),
       bridging: () => shortened(activity.bridging()),
       sessionOfDialog: (request) => {
@@ -164,8 +169,8 @@ export class SharedRecords implements SessionStore {
     return this.#store.hasLeft(shortDigest(key));
   }
 
-  isMoving(key: KeyDigest): boolean {
-    return this.#store.isMoving(shortDigest(key));
+  isMoving(key: KeyDigest, withinMs?: number): boolean {
+    return this.#store.isMoving(shortDigest(key), withinMs);
   }
 
   discarded(key: KeyDigest): void {

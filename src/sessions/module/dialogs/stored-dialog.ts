@@ -21,6 +21,7 @@ import type {
   Side,
   SipAnswer,
 } from '../interface.ts';
+import type { Postponements } from '../postponements.ts';
 
 /** A session as the peer sees it. Modules get the same digest as a plain string. */
 export interface KeyedSession extends Session {
@@ -98,7 +99,7 @@ export interface DialogActions {
   /** Called when this instance has taken over a dialog in the middle of a join. */
   joinInterrupted(dialog: StoredDialog): void;
   remoteAddressOf(dialog: StoredDialog): string | undefined;
-  isMoving(dialog: StoredDialog): boolean;
+  readonly postponements: Postponements;
   /** Ends a dialog at the module's request. */
   end(dialog: StoredDialog, content: Pick<Content, 'headers'>): Promise<void>;
   /** Ends a dialog, and the other leg of its bridge unless that leg is kept. */
@@ -154,8 +155,6 @@ export class StoredDialog implements Dialog {
   lastPartner: StoredDialog | undefined;
   /** The number of calls from {@link connect} or {@link join} that are not yet bridged to this dialog and have not failed. */
   connecting = 0;
-  /** The number of results of {@link postponeMove} that are not disposed yet. */
-  postponements = 0;
   /** The end of the other leg, if it came while `connecting` was above 0. It applies if those calls fail. */
   deferredEnd: Ending | undefined;
   /**
@@ -297,11 +296,7 @@ export class StoredDialog implements Dialog {
   }
 
   postponeMove(): Disposable | undefined {
-    if (this.#actions.isMoving(this)) return undefined;
-    this.postponements++;
-    const postponement = new DisposableStack();
-    postponement.defer(() => this.postponements--);
-    return postponement;
+    return this.#actions.postponements.begin(this.session.key);
   }
 
   /** Resolves the promises of {@link acknowledged}, unless a 2xx still awaits its ACK. */

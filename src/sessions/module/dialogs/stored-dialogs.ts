@@ -128,12 +128,6 @@ export class StoredDialogs implements SessionOwner {
       if (connecting > 0) yield session.key;
   }
 
-  /** Lists the keys of the sessions whose move the module has postponed. */
-  *postponed(): Generator<KeyDigest> {
-    for (const { postponements, session } of this.#dialogs.values())
-      if (postponements > 0) yield session.key;
-  }
-
   /** Lists the keys of the sessions whose `ended` waits for the database. */
   handlers(): Iterable<KeyDigest> {
     return this.#receipts?.handlers() ?? [];
