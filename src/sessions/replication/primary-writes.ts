@@ -4,7 +4,7 @@ import { renamed, type EntryChange } from './entries.ts';
 import { cannotSet } from './entry-limits.ts';
 import type { PrimaryUpdate } from './messages.ts';
 import type { PrimaryRole, SessionRecord } from './record.ts';
-import type { StoreParts } from './store-parts.ts';
+import { ownershipOf, type StoreParts } from './store-parts.ts';
 import { InstanceFullError, type SessionUse } from './store.ts';
 
 /** Changes the content of a session at its primary, and has each change counted and replicated. */
@@ -81,7 +81,7 @@ export class PrimaryWrites {
     received: readonly EntryChange[],
   ): boolean {
     const { key, entries, lastWrite } = record;
-    const ownership = this.#parts.attached.owner?.ownershipOf?.(key);
+    const ownership = ownershipOf(this.#parts, key);
     const newName = ownership?.renaming(key, readerOf(received), entries);
     const changes = newName === undefined ? received : renamed(received, newName);
     const theirs = blindWrites?.giveWay(changes, entries) ?? changes;

@@ -8,7 +8,7 @@ import { PrimarySession } from './primary-session.ts';
 import type { PrimaryWrites } from './primary-writes.ts';
 import { SessionRecord, type PrimaryRole, type ReplicaRole } from './record.ts';
 import { newReplica, type Replica } from './replicas.ts';
-import type { StoreParts } from './store-parts.ts';
+import { ownershipOf, type StoreParts } from './store-parts.ts';
 import type { HeldSession, SessionUse } from './store.ts';
 
 /*
@@ -103,7 +103,7 @@ export class RoleChanges {
     const wasOvertaken = !isHandedOver && roles.wasPresent(primary);
     const isCurrent = wasOvertaken && !roles.hasJustPaused;
     const isKept = isCurrent && theirs && primary.survives(holder.instance, theirs);
-    mergeCopy(record, theirs ?? [], attached.owner?.ownershipOf?.(record.key));
+    mergeCopy(record, theirs ?? [], ownershipOf(this.#parts, record.key));
     record.becomeReplica(holder, wasOvertaken);
     admission.count(record);
     departures.left(record.key, ports.now());

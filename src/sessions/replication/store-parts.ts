@@ -2,6 +2,7 @@ import type { KeyDigest } from '../../base/key-digest.ts';
 import type { Admission } from './admission.ts';
 import type { CrashGuard } from './crash-guard.ts';
 import type { Departures } from './departures.ts';
+import type { Ownership } from './diverged-copies.ts';
 import type { SessionPorts } from './ports.ts';
 import type { Reachability } from './reachability.ts';
 import type { SessionRecord } from './record.ts';
@@ -28,4 +29,8 @@ export interface StoreParts {
   readonly replicator: Replicator;
   readonly roles: RoleCheck;
   readonly attached: Readonly<Attached>;
+}
+
+export function ownershipOf({ attached }: StoreParts, key: KeyDigest): Ownership | undefined {
+  return attached.owner?.ownershipOf?.(key);
 }

@@ -11,7 +11,7 @@ import {
 import type { PrimaryWrites } from './primary-writes.ts';
 import { SessionRecord } from './record.ts';
 import type { RoleChanges } from './role-changes.ts';
-import type { StoreParts } from './store-parts.ts';
+import { ownershipOf, type StoreParts } from './store-parts.ts';
 
 /** Applies the updates that the replicators of other instances send, in whichever role this instance has. */
 export class UpdateReceiver {
@@ -100,7 +100,7 @@ export class UpdateReceiver {
     if (role.kind === 'replica' && !isSameProcess(known.holder, holder)) {
       const isLater = precedes(known.holder, holder) || known.entries.clock > clock;
       if (isLater && this.#parts.reachability.isAlive(known.holder)) return { result: 'kept' };
-      mergeCopy(known, entries, this.#parts.attached.owner?.ownershipOf?.(known.key));
+      mergeCopy(known, entries, ownershipOf(this.#parts, known.key));
       this.#parts.admission.count(known);
       if (known.entries.size > 0) return { result: 'kept' };
     }
@@ -114,13 +114,13 @@ export class UpdateReceiver {
 
   /** Accepts the sender as the primary and applies its update to the local replica. */
   #storeReplica(known: SessionRecord, holder: Primary, item: ReplicationItem): ReplicationReply {
-    const { admission, records, attached } = this.#parts;
+    const { admission, records } = this.#parts;
     const isSame = isSameProcess(known.holder, holder);
     const { entries, role } = known;
     if (item.since === 0 && isSame) entries.forget(item.entries, item.forgottenTo);
     const copies = [...role.copies.keys()];
     const formerPrimaries = isSame || role.kind === 'tombstone' ? [] : [known.holder.instance];
-    const ownership = item.since === 0 ? attached.owner?.ownershipOf?.(known.key) : undefined;
+    const ownership = item.since === 0 ? ownershipOf(this.#parts, known.key) : undefined;
     this.#adoptNames(known, holder, item, ownership);
     entries.advance(item.clock);
     if (known.role.kind === 'primary') this.#changes.demote(known.role, holder, item.entries);
