@@ -342,6 +342,18 @@ describe('After a move', () => {
     assert.deepEqual(rounds, [...Array.from({ length: 20 }).keys()]);
   });
 
+  it('a drain that cannot move a call delays none of its steps', async () => {
+    let rounds = 0;
+    const talk = async (call: AudioCall): Promise<void> => {
+      for (;;) await call.step('book', () => sleep(1_000, ++rounds));
+    };
+    const site = await voiceSite(talk, { store: 'memory', peers: 1 });
+    const call = await site.dial();
+    site.cluster.drain(site.cluster.holderOf(call));
+    await site.cluster.run(59_000);
+    assert.ok(rounds >= 59, `only ${rounds} steps have begun`);
+  });
+
   it('a drain waits for a step whose caller has hung up', async () => {
     const notes: unknown[] = [];
     const site = await voiceSite(

@@ -1,6 +1,5 @@
 import type { KeyDigest } from '../../base/key-digest.ts';
 import type { Entries, EntryChange } from './entries.ts';
-import type { SessionRecord } from './record.ts';
 
 /*
  * Several sessions can share a record. One of them, its owner, has plain names for its entries, and two primaries may have
@@ -31,7 +30,7 @@ export function readerOf(changes: readonly EntryChange[]): EntryReader {
  * its session, the entries that remain of the other's keep their owner, because any routing key could claim them otherwise.
  */
 export function mergeCopy(
-  { entries }: SessionRecord,
+  entries: Entries,
   changes: readonly EntryChange[],
   ownership: Ownership | undefined,
 ): boolean {

@@ -86,7 +86,7 @@ export class PrimaryWrites {
     const changes = newName === undefined ? received : renamed(received, newName);
     const theirs = blindWrites?.giveWay(changes, entries) ?? changes;
     if (entries.wouldUndo(theirs, ownSince)) this.#parts.departures.discarded(key, lastWrite);
-    return mergeCopy(record, theirs, ownership);
+    return mergeCopy(entries, theirs, ownership);
   }
 
   #checkWrite(record: SessionRecord, name: string, text: string, use: SessionUse): void {

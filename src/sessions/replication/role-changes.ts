@@ -103,7 +103,7 @@ export class RoleChanges {
     const wasOvertaken = !isHandedOver && roles.wasPresent(primary);
     const isCurrent = wasOvertaken && !roles.hasJustPaused;
     const isKept = isCurrent && theirs && primary.survives(holder.instance, theirs);
-    mergeCopy(record, theirs ?? [], ownershipOf(this.#parts, record.key));
+    mergeCopy(record.entries, theirs ?? [], ownershipOf(this.#parts, record.key));
     record.becomeReplica(holder, wasOvertaken);
     admission.count(record);
     departures.left(record.key, ports.now());

@@ -104,12 +104,21 @@ export class SessionHandover {
   }
 
   /** See `SessionStore.isMoving`. */
-  isLeaving({ record, offeredUntilMs }: PrimaryRole, withinMs = 0): boolean {
-    const nowMs = this.#parts.ports.now();
-    const patientUntilMs = (this.#drain?.beganMs ?? Infinity) + sessionLimits.ringingPatienceMs;
-    const isDue =
-      this.#drain?.sparesRinging === true && withinMs > 0 && nowMs + withinMs > patientUntilMs;
-    return isDue || this.#closing.get(record)?.isReturning === true || nowMs < offeredUntilMs;
+  isLeaving(primary: PrimaryRole, withinMs = 0): boolean {
+    const { record, offeredUntilMs } = primary;
+    if (withinMs > 0 && this.#isLastChance(primary, withinMs)) return true;
+    const isReturning = this.#closing.get(record)?.isReturning === true;
+    return isReturning || this.#parts.ports.now() < offeredUntilMs;
+  }
+
+  /** Whether a drain could move a session undisturbed now, and would soon move it whatever it does. */
+  #isLastChance(primary: PrimaryRole, withinMs: number): boolean {
+    const { ports, activity } = this.#parts;
+    if (this.#drain?.sparesRinging !== true) return false;
+    const leftMs = this.#drain.beganMs + sessionLimits.ringingPatienceMs - ports.now();
+    if (leftMs >= withinMs || !activity.canResume()) return false;
+    const spared = [...activity.ringing(), ...activity.bridging()];
+    return this.#takerOf(primary) !== undefined && !spared.includes(primary.record.key);
   }
 
   /** Returns whether a new request must wait because its session is closing, and then starts the limit on that wait. */

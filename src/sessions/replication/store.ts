@@ -121,7 +121,7 @@ export interface SessionStore {
   hasLeft(key: KeyDigest): boolean;
   /**
    * Returns whether a session is on offer or about to return to its owner, so that no alarm may begin here.
-   * @param withinMs also counts a drain whose patience with ringing calls ends within this time
+   * @param withinMs also counts a session that is free to move, if the drain's patience with ringing calls ends within this time
    */
   isMoving(key: KeyDigest, withinMs?: number): boolean;
   /** Records that the application has tried to write to a session that has left. */

@@ -100,7 +100,7 @@ export class UpdateReceiver {
     if (role.kind === 'replica' && !isSameProcess(known.holder, holder)) {
       const isLater = precedes(known.holder, holder) || known.entries.clock > clock;
       if (isLater && this.#parts.reachability.isAlive(known.holder)) return { result: 'kept' };
-      mergeCopy(known, entries, ownershipOf(this.#parts, known.key));
+      mergeCopy(known.entries, entries, ownershipOf(this.#parts, known.key));
       this.#parts.admission.count(known);
       if (known.entries.size > 0) return { result: 'kept' };
     }
@@ -124,7 +124,7 @@ export class UpdateReceiver {
     this.#adoptNames(known, holder, item, ownership);
     entries.advance(item.clock);
     if (known.role.kind === 'primary') this.#changes.demote(known.role, holder, item.entries);
-    else mergeCopy(known, item.entries, ownership);
+    else mergeCopy(known.entries, item.entries, ownership);
     const more = item.since === 0 ? entries.beyond(item.entries, item.clock) : [];
     this.#changes.follow(known, holder);
     adopt(known, item, formerPrimaries);

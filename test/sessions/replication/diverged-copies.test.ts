@@ -18,7 +18,7 @@ function labelsAfter(one: EntryChange[], other: EntryChange[]): (string | undefi
   ].map(([own, theirs]) => {
     const entries = new Entries();
     entries.merge(own!);
-    mergeCopy({ entries } as never, theirs!, firstKeyOwnership);
+    mergeCopy(entries, theirs!, firstKeyOwnership);
     return entries.get('n:');
   });
 }

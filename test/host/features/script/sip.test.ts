@@ -165,7 +165,7 @@ describe('The script', () => {
 
   it('sees a number whose digits are escaped as a server would read it', async () => {
     const site = new ScriptedSite(() => undefined);
-    site.client().send({ uri: 'sip:%2b%3900%2D1%40%23%2539@example.com' });
+    site.client().send({ uri: 'sip:%2b%3900%2D1%40%23%%33%39@example.com' });
     await site.run();
     assert.equal(site.runs[0]!.callee, '+900-1%40%23%2539');
   });

@@ -142,7 +142,9 @@ export class ShownRequest implements SipScriptRequest, RunSubject {
 function userOf(uri: ReturnType<typeof readUri>): string {
   const user = (uri?.scheme === 'tel' ? uri.hostPort : uri?.user) ?? '';
   if (!user.includes('%')) return user;
-  return user.replaceAll(/%[\da-f]{2}/giu, (escape) => {
+  return user.replaceAll(/%(?:[\da-f]{2})?/giu, (escape) => {
+    // A stray percent sign could form a new escape with the decoded characters after it.
+    if (escape === '%') return '%25';
     const character = String.fromCodePoint(Number.parseInt(escape.slice(1), 16));
     return /[\w+.!~*'()-]/u.test(character) ? character : escape.toUpperCase();
   });
