@@ -506,23 +506,6 @@ export const knownDefects: Readonly<Record<string, readonly KnownDefect[]>> = {
         ['server-crash', 13661, 4377, 2, 2],
       ],
     },
-    {
-      name: 'a host that is unplugged for 7 s counts as dead because its server has just restarted',
-      harms: ['live-call-duplicated', 'live-call-hung-up'],
-      seed: 270110141,
-      hostCount: 4,
-      shutdown: 'drain',
-      hasOffice: false,
-      busyMs: 20000,
-      isLoopback: true,
-      isUnprobed: false,
-      isPatient: false,
-      row: 'transport=tcp,pool=only-named,caller=trunk,attempt=stalled,from=account,topology=hidden,logs=on,media=anchored,server=freeswitch,lostCalls=recover',
-      faults: [
-        ['server-crash', 4209, 776, 3, 1],
-        ['unplug', 7934, 7000, 3, 2],
-      ],
-    },
   ],
   'The next server cannot take the call': [
     {

@@ -853,6 +853,22 @@ const table: readonly Regression[] = [
     row: 'workers=2,sprayer=per-packet,pool=only-named,key=rule,attempt=lost,media=anchored,script=set',
     faults: [['join', 9069, 131, 2, 0]],
   },
+  {
+    name: 'a host that is unplugged for 7 s does not count as dead, even if its server has just restarted',
+    seed: 270110141,
+    hostCount: 4,
+    shutdown: 'drain',
+    hasOffice: false,
+    busyMs: 20000,
+    isLoopback: true,
+    isUnprobed: false,
+    isPatient: false,
+    row: 'transport=tcp,pool=only-named,caller=trunk,attempt=stalled,from=account,topology=hidden,logs=on,media=anchored,server=freeswitch,lostCalls=recover',
+    faults: [
+      ['server-crash', 4209, 776, 3, 1],
+      ['unplug', 7934, 7000, 3, 2],
+    ],
+  },
 ];
 
 /** Rare histories that have revealed a defect. */

@@ -113,6 +113,9 @@ export class Witness {
 
   #probe(instance: string, findings: Findings, mayProbe: boolean): void {
     const [senses, clock] = [this.#senses, this.#clock];
+    // The time since an earlier doubt has had no probes, so it is no silence of the server.
+    const isAfterGap = clock.now() - findings.probedAtMs > recoveryLimits.freshMs;
+    if (isAfterGap) findings.failedSinceMs = findings.failedUntilMs = clock.now();
     findings.probedAtMs = clock.now();
     senses.testPort(instance);
     if (instance === this.#ownInstance) return;
