@@ -40,7 +40,7 @@ export function promptsOf({ prompt = [] }: GatherOptions): readonly Sound[] {
 
 /**
  * Collects one entry. The keys that are pressed during a move are lost. An entry of a fixed length then stays short, but any
- * other could be complete and wrong, so its rest is discarded and it begins again. A drain waits for an entry that has begun.
+ * other could be complete and wrong, so its rest is discarded and it begins again. A drain therefore waits for such an entry.
  */
 export async function gather(
   line: Line,
@@ -50,7 +50,9 @@ export async function gather(
   const { digits, until = '', signal } = options;
   const isFixed = digits !== undefined && until === '';
   progress.stay.suspend();
-  using _staying = line.channel.on('key', () => void progress.stay.tryToBegin());
+  using _staying = line.channel.on('key', () => {
+    if (!isFixed) progress.stay.tryToBegin();
+  });
   if (progress.isResumed && !isFixed) {
     await collect(line, { until, signal, timeoutMs: audioLimits.interruptedEntryMs });
     return await collect(line, options);
